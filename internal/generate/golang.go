@@ -161,7 +161,9 @@ func (g *goFile) object(class string, o command.Object, signatures *signature.Si
 	for _, m := range methods(o) {
 		g.method(class, names.class(m.Name), m, signatures.Of(o.Name, m))
 	}
-	if isLock(o) {
+	if isLock(o) && hasLockModes(o) {
+		fmt.Fprintf(g, goHoldWithMode, class)
+	} else if isLock(o) {
 		fmt.Fprintf(g, goHold, class)
 	}
 	if isQueue(o) {
@@ -173,6 +175,16 @@ func (g *goFile) object(class string, o command.Object, signatures *signature.Si
 const goHold = `
 // Hold holds and renews a lock while work runs: see [client.Client.Hold].
 func (o %s) Hold(ctx context.Context, name string, options client.HoldOptions, work func(ctx context.Context, token int64) error) error {
+	return o.object.client.Hold(ctx, o.object.name, name, options, work)
+}
+`
+
+const goHoldWithMode = `
+// Hold holds and renews a lock while work runs: see [client.Client.Hold]. The default mode is "write".
+func (o %s) Hold(ctx context.Context, name string, options client.HoldOptions, work func(ctx context.Context, token int64) error) error {
+	if options.Mode == "" {
+		options.Mode = "write"
+	}
 	return o.object.client.Hold(ctx, o.object.name, name, options, work)
 }
 `

@@ -191,7 +191,11 @@ func pyClass(c *client, class string, o command.Object, methods []method, style 
 	}
 	c.WriteString(pyQualified(style.operators[kind], hidden))
 	if isLock(o) && !style.futures {
-		c.WriteString(pyHold)
+		if hasLockModes(o) {
+			c.WriteString(pyHoldWithMode)
+		} else {
+			c.WriteString(pyHold)
+		}
 	}
 	if isQueue(o) && !style.futures {
 		fmt.Fprintf(c, pyConsume, c.localName("Consumer"))
@@ -232,6 +236,18 @@ const pyHold = `
         Waits in line for up to wait seconds, by default forever, then raises SyncshError "locked".
         """
         return HeldLock(self.__cluster, self.__name, name, owner, ttl, wait, on_lost)
+`
+
+const pyHoldWithMode = `
+    def hold(
+        self, name: str, mode: Literal["read", "write"] = "write", owner: str | None = None, ttl: float = 10, *,
+        wait: float | None = None, on_lost: typing.Callable[[], object] | None = None
+    ) -> HeldLock:
+        """Holds and renews a lock inside a "with" or "async with" block: with other readers, or as its only writer.
+
+        Waits in line for up to wait seconds, by default forever, then raises SyncshError "locked".
+        """
+        return HeldLock(self.__cluster, self.__name, name, owner, ttl, wait, on_lost, mode)
 `
 
 const pyConsume = `

@@ -10,10 +10,18 @@ import (
 // most useful ones: hold for locks and consume for queues. Objects are recognised by their
 // methods, so instances and edited copies of the built-in scripts qualify.
 
+// isLock reports whether an object gets hold: it is like lock, semaphore or rwlock. The runtimes
+// tell from the result of acquire whether it has one holder or several.
 func isLock(o command.Object) bool {
-	return has(o, command.Local, "hold") && has(o, command.Replicated, "try_acquire", "name", "owner", "ttl") &&
-		has(o, command.Replicated, "acquire", "name", "owner", "ttl", "patience") &&
+	return has(o, command.Local, "hold") && (acquires(o, "name", "owner", "ttl") || hasLockModes(o)) &&
 		has(o, command.Replicated, "prolong", "name", "owner", "ttl") && has(o, command.Replicated, "release", "name", "owner", "token")
+}
+
+// hasLockModes reports whether a lock is acquired for reading or writing.
+func hasLockModes(o command.Object) bool { return acquires(o, "name", "owner", "mode", "ttl") }
+
+func acquires(o command.Object, params ...string) bool {
+	return has(o, command.Replicated, "try_acquire", params...) && has(o, command.Replicated, "acquire", append(params, "patience")...)
 }
 
 func isQueue(o command.Object) bool {

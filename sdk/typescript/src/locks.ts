@@ -23,13 +23,39 @@ export interface HeldLock {
   signal: AbortSignal;
 }
 
-/** Runs `work` while it holds a lock of the object. The generated class has it as a method, hold. */
+/** How a waiter notices its turn. */
+type _Turn = Pick<_Wait, "path" | "promising" | "worthwhile">;
+
+/** A lock's waiter follows the holder. */
+function holderTurn(cluster: Cluster, object: string, name: string, owner: string): _Turn {
+  const promising = (holder: unknown) => holder === null || holder === owner;
+  return {
+    path: [object, "held", name, "owner"],
+    promising,
+    worthwhile: async () => promising(await cluster._call("query", [object, "is_acquired", name])),
+  };
+}
+
+/** A semaphore or an rwlock has several holders, so its waiter follows its own grant. */
+function grantTurn(cluster: Cluster, object: string, name: string, owner: string): _Turn {
+  return {
+    path: [object, "rooms", name, "holders", owner, "token"],
+    promising: (token) => token !== null,
+    worthwhile: () => cluster._call("query", [object, "is_held", name, owner]),
+  };
+}
+
+/**
+ * Runs `work` while it holds a lock of the object. The generated class has it as a method, hold. Only an rwlock has a
+ * mode.
+ */
 export async function holdLock<T>(
   cluster: Cluster,
   object: string,
   name: string,
   work: (lock: HeldLock) => T,
   options: HoldOptions = {},
+  mode?: "read" | "write",
 ): Promise<Awaited<T>> {
   // Check this before waiting in line.
   if (typeof work !== "function") throw new globalThis.TypeError("hold takes a name and a function, then options");
@@ -45,12 +71,10 @@ export async function holdLock<T>(
   // With NaN, it would retry without a pause.
   if (globalThis.Number.isNaN(wait * 1000)) throw new globalThis.RangeError("hold: wait must be a number of seconds");
   const patience = Math.max(ttl, 5); // for how long a place in line is kept
-  const promising = (value: unknown) => value === null || value === owner;
+  const request = mode === undefined ? [name, owner, ttl] : [name, owner, mode, ttl];
   const line: _Wait = {
-    path: [object, "held", name, "owner"],
-    promising,
+    ...holderTurn(cluster, object, name, owner),
     topic: "acquired", // a lock is handed to the first in line
-    worthwhile: async () => promising(await cluster._call("query", [object, "is_acquired", name])),
     interval: (patience * 1000) / 3,
     by: now() + wait * 1000,
     connected: false,
@@ -69,12 +93,15 @@ export async function holdLock<T>(
   async function acquire(): Promise<number | null> {
     for (let slow = 1; !signal?.aborted; slow++) {
       sent = now();
-      const call = wait === 0 ? ["try_acquire", name, owner, ttl] : ["acquire", name, owner, ttl, patience];
-      const [granted, other] = await cluster._call("write", [object, ...call], 2).catch((e) => {
+      const call = wait === 0 ? ["try_acquire", ...request] : ["acquire", ...request, patience];
+      const [granted, detail] = await cluster._call("write", [object, ...call], 2).catch((e) => {
         claimed ||= mayHaveHappened(e);
         throw e;
       });
-      [holder, claimed] = [other, granted !== null || wait !== 0];
+      claimed = granted !== null || wait !== 0;
+      // Where a lock returns its holder, a semaphore or an rwlock returns the place in line.
+      if (typeof detail === "number") Object.assign(line, grantTurn(cluster, object, name, owner));
+      else holder = detail;
       if (granted === null || recent(sent, ttl)) return granted;
       if (slow >= 3 && now() >= line.by) throw lockLost(`acquiring ${name} takes more than half its ttl`);
     }
@@ -90,7 +117,7 @@ export async function holdLock<T>(
     signal?.throwIfAborted();
     throw new SyncshError({
       code: "locked",
-      detail: `${name} is held by ${holder}`,
+      detail: `${name} is held by ${holder ?? "others"}`,
       happened: false,
       status: 409,
       value: holder,

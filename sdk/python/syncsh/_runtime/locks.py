@@ -38,12 +38,15 @@ class HeldLock(_Lease):
         ttl: float = 10,
         wait: float | None = None,
         on_lost: typing.Callable[[], object] | None = None,
+        mode: str | None = None,
     ):
+        """mode: "read" or "write" for an rwlock, and None for other objects."""
         super().__init__(cluster, object, ttl)
         self.name, self.token, self.on_lost = name, 0, on_lost
         self._owner_pid = None if owner else os.getpid()  # the process for which the owner's name was made
         self._set_owner(owner)
         self._wait, self._holder = wait, None
+        self._mode = mode
         self._in_use = threading.Lock()  # taken by the one block that waits for the lock, or has had it
         self._interrupt: typing.Callable[[], Any] = lambda: None
         self._interrupted = False
@@ -62,6 +65,7 @@ class HeldLock(_Lease):
             [self._object, "held", self.name, "owner"],
             lambda holder: holder in (None, owner),
             "acquired",
+            ("is_acquired", self.name),
         )
 
     def _begin(self) -> None:
@@ -82,7 +86,8 @@ class HeldLock(_Lease):
         try:
             self.token = self._waiter.until(self._acquire, self._wait, max(self._ttl, 5) / 3) or 0
             if not self.token:
-                raise SyncshError("locked", f"{self.name} is held by {self._holder}", False, 409, self._holder)
+                holder = self._holder or "others"
+                raise SyncshError("locked", f"{self.name} is held by {holder}", False, 409, self._holder)
             self._keep(["prolong", self.name, self.owner, self._ttl], self.token, self._report_loss)
         except BaseException:
             if self._claimed:
@@ -94,19 +99,26 @@ class HeldLock(_Lease):
 
     def _acquire(self) -> Any:
         """Returns a token that was confirmed recently, or None. Repeating the call renews the lock."""
-        line = [self._object, "try_acquire", self.name, self.owner, self._ttl]
+        mode = [] if self._mode is None else [self._mode]
+        request = [self.name, self.owner, *mode, self._ttl]
+        line = [self._object, "try_acquire", *request]
         if self._wait != 0:
             patience = max(self._ttl, 5)  # how long the place is kept
-            line = [self._object, "acquire", self.name, self.owner, self._ttl, patience]
+            line = [self._object, "acquire", *request, patience]
         slow = 0
         while not self._waiter.cancelled:
             self._sent, claimed, self._claimed = _now(), self._claimed, True
             try:
-                token, self._holder = self._cluster._run(line, "write", 2, self._cluster.timeout)[:2]
+                token, detail = self._cluster._run(line, "write", 2, self._cluster.timeout)[:2]
             except SyncshError as e:
                 self._claimed = claimed or e.happened is not False
                 raise
             self._claimed = token is not None or self._wait != 0
+            if isinstance(detail, int):  # a semaphore or an rwlock returns the place in line, and has several holders
+                grant = [self._object, "rooms", self.name, "holders", self.owner, "token"]
+                self._waiter.follow(grant, bool, ("is_held", self.name, self.owner))
+            else:
+                self._holder = detail
             if token is None or self._recent():
                 return token
             if (slow := slow + 1) >= 3 and _now() >= self._waiter.by:

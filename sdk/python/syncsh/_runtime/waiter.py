@@ -25,15 +25,27 @@ class _Waiter:
     """Repeats an attempt whenever a watch suggests that it may succeed.
 
     It watches a path in the object's state. If the user may only call methods, it follows the signals of a topic
-    instead.
+    instead. Those have no values, so `query`, a method with its arguments, may stand in for the value at the path.
     """
 
-    def __init__(self, cluster: Cluster, path: list[Any], promising: typing.Callable[[Any], bool], topic: str):
-        self._cluster, self._path, self._promising, self._topic = cluster, path, promising, topic
+    def __init__(
+        self,
+        cluster: Cluster,
+        path: list[Any],
+        promising: typing.Callable[[Any], bool],
+        topic: str,
+        query: tuple[Any, ...] = (),
+    ):
+        self._cluster, self._topic = cluster, topic
+        self.follow(path, promising, query)
         self._object: str = path[0]
         self._wake = threading.Event()
         self._connected = self.cancelled = self._unwatched = False
         self.by = math.inf
+
+    def follow(self, path: list[Any], promising: typing.Callable[[Any], bool], query: tuple[Any, ...]) -> None:
+        """Sets what to wait for. The watch starts after the first attempt, which may therefore still change it."""
+        self._path, self._promising, self._query = path, promising, query
 
     def until(self, attempt: typing.Callable[[], Any], timeout: float | None, interval: float) -> Any:
         """Returns the first result that is not None, or None after the timeout.
@@ -58,11 +70,27 @@ class _Waiter:
                     watching = True
                     watches = self._cluster._waiting_watches(self._path, self._topic)
                     _in_thread(self._watch, *[stack.enter_context(contextlib.closing(watch)) for watch in watches])
-                self._wake.wait(min(_UNWATCHED if self._unwatched else interval, self.by - _now()))
-                if self._object in self._cluster._unreadable:
-                    time.sleep(max(min(began + _SIGNALS, self.by) - _now(), 0))
-                self._wake.clear()
+                self._pause(began, min(_now() + interval, self.by))
         return None
+
+    def _pause(self, began: float, due: float) -> None:
+        """Waits until an attempt may succeed, or is due anyway. began: when the last one started."""
+        while True:
+            self._wake.wait(min(_UNWATCHED if self._unwatched else math.inf, due - _now()))
+            signalled = self._object in self._cluster._unreadable
+            if signalled:
+                time.sleep(max(min(began + _SIGNALS, due) - _now(), 0))
+            self._wake.clear()
+            began = _now()
+            if self.cancelled or began >= due or not signalled or self._worthwhile():
+                return
+
+    def _worthwhile(self) -> bool:
+        """Finds out without a write whether an attempt may succeed."""
+        try:
+            return not self._query or self._promising(self._cluster._linearizable_query(self._object, *self._query))
+        except SyncshError:  # the attempt reports an error that lasts
+            return True
 
     def _watch(self, changes: Watch, signals: Watch) -> None:
         try:

@@ -259,6 +259,12 @@ def check_a_method_or_attribute_called_live_keeps_its_name(_):
 def check_helpers_wait_for_signals(app):
     """Without its poll, only a signal can end a wait."""
     until, waits = syncsh._Waiter.until, threading.Semaphore(0)
+    worthwhile = syncsh._Waiter._worthwhile
+
+    def look(waiter):
+        if not (result := worthwhile(waiter)):
+            waits.release()
+        return result
 
     def without_polling(waiter, attempt, timeout, _):
         return until(waiter, lambda: (attempt(), waits.release())[0], timeout, FOREVER)
@@ -266,14 +272,14 @@ def check_helpers_wait_for_signals(app):
     def after_subscription(function, *args):
         def run():
             waits.acquire()
-            waits.acquire()  # the subscription causes a second attempt
+            waits.acquire()  # the subscription causes a second attempt, or a look that saves it
             function(*args)
 
         while waits.acquire(blocking=False):
             pass
         threading.Thread(target=run).start()
 
-    syncsh._Waiter.until = without_polling
+    syncsh._Waiter.until, syncsh._Waiter._worthwhile = without_polling, look
     try:
         with logged() as lines:
             after_subscription(Queue(admin).put, "job")
@@ -284,7 +290,7 @@ def check_helpers_wait_for_signals(app):
             with Lock(app).hold("door", ttl=FOREVER):
                 assert lines.empty()
     finally:
-        syncsh._Waiter.until = until
+        syncsh._Waiter.until, syncsh._Waiter._worthwhile = until, worthwhile
 
 
 def check_a_stale_live_query_names_the_migration(_):
