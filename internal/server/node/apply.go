@@ -88,7 +88,7 @@ func (n *Node) apply(a *replica.Applier) {
 				n.cfg.onWork(&works[i])
 			}
 			n.applyBegan.Store(int64(time.Since(n.started)))
-			n.backups.noteChange(&works[i])
+			n.backups.noteChange(&works[i], a)
 			a.Do(&works[i], &done)
 			if err := a.Err(); err != nil {
 				n.inbox.do(func(l *loop) { l.failed = err })

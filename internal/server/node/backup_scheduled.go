@@ -42,12 +42,13 @@ func (done errorReplier) Reply(_ uint64, result []byte) {
 }
 
 // ChangedAt returns a log index after which this node has applied no command. Unlike the
-// applied index, it is not advanced by elections and membership changes.
+// applied index, it is not advanced by elections, membership changes and housekeeping.
 func (n *Node) ChangedAt() uint64 { return n.backups.changedAt.Load() }
 
-func (b *backups) noteChange(w *replica.Work) {
+// noteChange must be called before the applier executes w.
+func (b *backups) noteChange(w *replica.Work, a *replica.Applier) {
 	switch {
-	case w.Kind == replica.WorkApply && w.Entry.Kind == raft.EntryBatch:
+	case w.Kind == replica.WorkApply && w.Entry.Kind == raft.EntryBatch && !a.IsHousekeeping(w.Entry):
 		b.changedAt.Store(uint64(w.Entry.Index))
 	case w.Kind == replica.WorkInstall:
 		b.changedAt.Store(uint64(w.Meta.Index))

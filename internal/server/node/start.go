@@ -265,6 +265,7 @@ func (l *loop) startReplica() error {
 		Raft: core,
 		Seed: random64(), SnapshotEntries: uint64(cmp.Or(l.cfg.SnapshotEntries, snapshotEntries)), SnapshotBytes: l.budget.SnapshotDue(), Memory: l.cfg.Memory,
 		SnapshotIntervalMs: max(l.cfg.SnapshotInterval.Milliseconds(), 1), SnapshotByCost: l.cfg.SnapshotEntries == 0,
+		PeriodMs:  replica.PeriodMs(l.cfg.History.Age.Milliseconds()),
 		Untrusted: l.distrusted, FlushMs: l.cfg.FlushInterval.Milliseconds(),
 		Priority: l.cfg.Priority, Expect: expect, Stopwatch: l.newStopwatch(),
 	}, l.store, rec, l.send, effects{l.Node})

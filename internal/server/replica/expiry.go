@@ -28,7 +28,7 @@ const (
 	periodMinMs = 250
 	// periodsKept is how many whole periods of entries are kept for absent followers. Older ones
 	// would bring a deleted value back to the disk of a new member.
-	periodsKept = 2
+	periodsKept = 3
 	// requestsPerPeriod limits how often a follower requests an entry.
 	requestsPerPeriod = 4
 )
