@@ -27,6 +27,7 @@ const (
 	linearizable     check = "linearizable reads"
 	porcupineSays    check = "porcupine"
 	diskTruth        check = "damage is refused, nothing invented"
+	oldFilesGo       check = "old files expire on an idle cluster"
 	startsAgain      check = "a member starts again"
 	agreesAfterHeal  check = "leader and agreement after healing"
 	autopilotSafe    check = "the autopilot lowers no fault tolerance"

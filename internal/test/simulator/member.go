@@ -131,7 +131,7 @@ func (m *member) boot() error {
 			Self: raft.Member{ID: m.id, Role: m.role, Name: m.host, Addr: m.host},
 			Raft: w.profile.Raft, Seed: w.rng.Uint64(),
 			SnapshotEntries: w.profile.Snapshots, SnapshotIntervalMs: w.profile.SnapshotsMs,
-			Untrusted: m.lossy, FlushMs: flushMs,
+			Untrusted: m.lossy, FlushMs: flushMs, PeriodMs: m.periodMs(),
 		},
 	}
 	config.Replica.Raft.ID, config.Replica.Raft.Seed = m.id, w.rng.Uint64()
@@ -257,6 +257,8 @@ func (w *world) saveTime() time.Duration {
 func (m *member) Send(to raft.ID, msg wire.PeerMessage) bool {
 	s := &m.w.stats
 	switch {
+	case msg.Forward != nil && msg.Forward.ID == 0:
+		s.EntryRequests++
 	case msg.ForwardReply != nil:
 		s.ForwardReplies++
 	case msg.Raft != nil && msg.Raft.Kind == raft.MsgSnapshot:

@@ -269,6 +269,7 @@ func (w *world) heal() {
 	}
 	w.abortLoad()
 	w.runUntil(w.Now + 5*time.Second) // let the last deadlines expire
+	w.oldFilesExpire()
 	w.converge()
 	w.timersRang()
 	w.guestRang()

@@ -48,6 +48,8 @@ type stats struct {
 	Chunks           int `done:"parts of snapshots sent"`
 	DroppedTransfers int `done:"snapshot transfers given up"`
 	Compactions      int `done:"log compactions"`
+	EntryRequests    int `done:"entries requested by followers for their expiry"`
+	ExpiredDisks     int `done:"disks of idle members whose old files all expired"`
 	Truncations      int `done:"log truncations"`
 	Resets           int `done:"logs begun anew behind a snapshot"`
 	TornTails        int `done:"torn log tails repaired"`

@@ -65,6 +65,7 @@ func newWorld(seed uint64, telling bool, print func(string)) *world {
 	if seed%wideEvery == 0 {
 		w.profile.widen(w.rng)
 	}
+	w.profile.drawExpiry(seed)
 	w.net.init(w)
 	w.history.init(w)
 	w.makeMembers()
