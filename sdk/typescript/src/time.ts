@@ -5,7 +5,7 @@ export function now(): number {
 }
 
 const _JUMP = 100; // the least gain of the wall clock on the monotonic one that counts as a suspension
-let _wallLead = Date.now() - now();
+let _wallLead = Infinity; // until it is first read: a module may be loaded where Next.js forbids Date.now()
 let _suspended = 0;
 
 /**

@@ -1,0 +1,43 @@
+// The global fetch, kept apart from the page that Next.js is rendering.
+import type { _Value } from "./values.js";
+
+/**
+ * Next.js replaces fetch with one that finds the current page in the async context, and then caches the response or,
+ * in a prerender, never sends the request. A batch or a shared stream serves several pages, so it must belong to none.
+ */
+export async function _fetch(url: string, options: globalThis.RequestInit): Promise<globalThis.Response> {
+  const send = async () => fetch(url, options);
+  return _underNext() ? _outsideAsyncContext(send) : send();
+}
+
+function _underNext(): boolean {
+  // Only the command `next` sets the variable. A server that starts otherwise is recognised by its fetch.
+  return !!(globalThis as _Value).process?.env?.NEXT_RUNTIME || "_nextOriginalFetch" in fetch;
+}
+
+/**
+ * Calls a function in an empty async context, or in the present one if the runtime can't transfer ports.
+ *
+ * Promises, timers and ports all inherit the context in which they are created, and even this module may be loaded by
+ * a page. But a port that arrives in a message is created by the event loop, so its handler has no context.
+ */
+function _outsideAsyncContext<T>(run: () => Promise<T>): Promise<T> {
+  return new Promise((resolve) => {
+    const { MessageChannel: Channel } = globalThis as _Value;
+    try {
+      const carrier = new Channel();
+      const carried = new Channel();
+      carried.port1.postMessage(null);
+      carrier.port1.postMessage(carried.port2, [carried.port2]);
+      carrier.port2.onmessage = ({ data: port }: _Value) => {
+        carrier.port2.close();
+        port.onmessage = () => {
+          port.close();
+          resolve(run());
+        };
+      };
+    } catch {
+      resolve(run());
+    }
+  });
+}
