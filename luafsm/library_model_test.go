@@ -417,10 +417,17 @@ func TestRateLimiterModel(t *testing.T) {
 				have = min(burst, tokens[key]+(float64(r.clock)/1000-float64(updatedAt[key])/1000)*rate)
 			}
 			if rng.Intn(3) == 0 {
-				return modelCall{true, "left", []any{"r", key}, fmt.Sprintf("%.14g 0.5 4", have)}
+				return modelCall{true, "left", []any{"r", key}, fmt.Sprintf("%.14g 0.5 4", max(0, have))}
 			}
 			if have < n {
-				return modelCall{false, "allow", []any{"r", key, n}, fmt.Sprintf("false %.14g", (n-have)/rate)}
+				args, seconds := []any{"r", key, n}, (n-have)/rate
+				if patience := float64(rng.Intn(12)); rng.Intn(2) == 0 {
+					args = append(args, patience)
+					if seconds <= patience {
+						tokens[key], updatedAt[key] = have-n, r.clock
+					}
+				}
+				return modelCall{false, "allow", args, fmt.Sprintf("false %.14g", seconds)}
 			}
 			tokens[key], updatedAt[key] = have-n, r.clock
 			return modelCall{false, "allow", []any{"r", key, n}, fmt.Sprintf("true %.14g", have-n)}

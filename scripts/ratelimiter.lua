@@ -10,7 +10,7 @@ local check_type = require("lib.ids")("ratelimiter")
 
 local rules_most, rule_buckets_most, buckets_most = 1000, 100000, 500000
 local sweep_batch = 500                      -- buckets per call, to stay within its budget
-local timer_most = 1e9                       -- seconds
+local timer_most, patience_most = 1e9, 1e9   -- seconds
 
 function RateLimiter:init()
   self.rules = {}                            -- name -> {rate, burst, sweep}
@@ -39,7 +39,7 @@ local function rule_of(self, method, name)
   return rule
 end
 
--- How many tokens a bucket has now.
+-- How many tokens a bucket has now: fewer than none, if some are booked in advance.
 local function tokens(rule, bucket)
   if not bucket then
     return rule.burst
@@ -100,21 +100,34 @@ function RateLimiter.replicated:remove(name)
 end
 
 --- Takes `n` tokens (default 1) from the bucket of `key`. Returns true and the tokens
---- left; or false and the seconds until there are enough.
+--- left; or false and the seconds until there are enough. If those are at most `patience`,
+--- it also books the tokens: sleep that long and proceed, without another call. Later
+--- callers come after you, and a booking can't be cancelled.
 ---@param name string
 ---@param key string
 ---@param n? number
+---@param patience? number
 ---@return boolean allowed
 ---@return number left
-function RateLimiter.replicated:allow(name, key, n)
+function RateLimiter.replicated:allow(name, key, n, patience)
   check("allow(name, key, n)", "key", key)
   local rule = rule_of(self, "allow(name, key, n)", name)
   n = n or 1
   check_number("allow(name, key, n)", "n", n, 0, rule.burst)
+  if patience then
+    check_number("allow(name, key, n, patience)", "patience", patience, 0, patience_most)
+  end
   local bucket = self.buckets[name] and self.buckets[name][key]
   local have = tokens(rule, bucket)
   if have < n then
-    return false, (n - have) / rule.rate
+    if n == 0 then                           -- it takes nothing from those who have booked
+      return true, 0
+    end
+    local seconds = (n - have) / rule.rate
+    if patience and seconds <= patience then
+      bucket.tokens, bucket.at = have - n, now()
+    end
+    return false, seconds
   end
   if bucket then
     bucket.tokens, bucket.at = have - n, now()
@@ -182,28 +195,23 @@ end
 ---@return number burst
 function RateLimiter.query:left(name, key)
   local rule = rule_of(self, "left(name, key)", name)
-  return tokens(rule, self.buckets[name] and self.buckets[name][key]), rule.rate, rule.burst
+  local have = tokens(rule, self.buckets[name] and self.buckets[name][key])
+  return math.max(0, have), rule.rate, rule.burst
 end
 
 --- Takes `n` tokens (default 1), waiting up to `timeout` seconds (default: forever).
---- Returns whether it got them.
+--- Returns whether it got them. Waiters are served in order, with one call each.
 ---@param name string
 ---@param key string
 ---@param n? number
 ---@param timeout? number
 ---@return boolean allowed
 function RateLimiter:wait(name, key, n, timeout)
-  local deadline = now() + (timeout or math.huge)
-  while true do
-    local allowed, seconds = self:allow(name, key, n)
-    if allowed then
-      return true
-    end
-    local left = deadline - now()
-    if left < seconds then
-      sleep(math.max(0, left))
-      return false
-    end
-    sleep(math.max(seconds, 0.001))
+  local patience = math.max(0, math.min(timeout or patience_most, patience_most))
+  local allowed, seconds = self:allow(name, key, n, patience)
+  if allowed then
+    return true
   end
+  sleep(math.min(seconds, patience))
+  return seconds <= patience
 end

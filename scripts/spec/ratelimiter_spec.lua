@@ -46,3 +46,63 @@ test("a bucket fills by a new rate from when tokens were last taken", function(t
   ratelimiter:define("api", 10, 200)
   t:truthy(ratelimiter:left("api", "k") >= 100)
 end)
+
+test("a large request is served among small ones", function(t)
+  ratelimiter:define("api", 0.4, 5)
+  local over, small, ended = false, 0, 0
+  for i = 1, 3 do
+    t:client("c" .. i):start(function()
+      while not over do
+        ratelimiter:wait("api", "k")
+        small = small + 1
+      end
+      ended = ended + 1
+    end)
+  end
+  t:eventually(function() return small >= 6 end)
+  t:truthy(ratelimiter:wait("api", "k", 5, 60))
+  over = true
+  t:eventually(function() return ended == 3 end)
+end)
+
+test("each waiter books its tokens at once, and proceeds in its turn", function(t)
+  ratelimiter:define("api", 0.01, 3)
+  ratelimiter:allow("api", "k", 3)
+  local began, booked, served = now(), 0, {}
+  for i, n in ipairs({3, 1, 2, 1}) do
+    booked = booked + n
+    local due = booked / 0.01
+    t:client("c" .. i):start(function()
+      t:truthy(ratelimiter:wait("api", "k", n))
+      t:truthy(now() - began > due - 30)
+      served[#served + 1] = i
+    end)
+    t:eventually(function() return ratelimiter.buckets.api.k.tokens < 1 - booked end)
+  end
+  local last_write = ratelimiter.buckets.api.k.at
+  t:kill(t:leader())
+  t:sleep(750)
+  t:equal(served, {1, 2, 3, 4})
+  t:equal(ratelimiter.buckets.api.k.at, last_write)
+  t:sleep(300)
+  t:equal(ratelimiter.count, 0)
+end)
+
+test("a wait that would exceed its timeout books nothing", function(t)
+  ratelimiter:define("api", 0.001, 1)
+  ratelimiter:allow("api", "k")
+  for _, timeout in ipairs({-1, 0, 5}) do
+    t:falsy(ratelimiter:wait("api", "k", 1, timeout))
+  end
+  t:equal(ratelimiter.buckets.api.k.tokens, 0)
+  t:fails("script", function() ratelimiter:allow("api", "k", 1, -1) end)
+end)
+
+test("a bucket with bookings looks empty", function(t)
+  ratelimiter:define("api", 0.001, 1)
+  ratelimiter:allow("api", "k")
+  t:falsy(ratelimiter:allow("api", "k", 1, 2000))
+  t:equal(ratelimiter:left("api", "k"), 0)
+  t:equal({ratelimiter:allow("api", "k", 0)}, {true, 0})
+  t:truthy(select(2, ratelimiter:allow("api", "k")) > 1000)
+end)
