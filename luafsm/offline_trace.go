@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/luafsm/state"
 	"github.com/syncsh/syncsh/raft"
@@ -168,7 +169,7 @@ func (t *Tracer) Refire(as *Effect) *Effect {
 	m.current.in.t, m.current.call = nil, nil
 	m.rehearse(as.Index, command.AppendTick(nil))
 	m.fire(timeKey(set.Due, id), set.Due, id, record)
-	m.happened(command.AppendOK(nil, as.Index, nil))
+	m.happened(command.AppendOK(nil, as.Index, codec.AppendInt(codec.AppendArrayLen(nil, 1), 1))) // as tick reports a timer
 	m.repair()
 	return t.finish(nil)
 }

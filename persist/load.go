@@ -191,6 +191,8 @@ type replay struct {
 
 	// provesEnd makes walk search for records behind a blank header, which reads the whole segment.
 	provesEnd bool
+	// follows makes walk take any invalid record in the newest segment for a write in progress.
+	follows bool
 }
 
 func (r *replay) snapshotIndex() raft.Index {

@@ -262,6 +262,12 @@ const walkBytes = 1 << 20
 // walk replays segment i incrementally. It invokes the callback after every record and
 // stops at the first error.
 func (r *replay) walk(i int, each func() error) error {
+	r.offset, r.prev = segmentHeadBytes, r.sums[i]
+	return r.resume(i, each)
+}
+
+// resume is like walk, but starts after the last record that was read.
+func (r *replay) resume(i int, each func() error) error {
 	name, size, last := segmentName(r.heads[i].number), r.heads[i].size, i == len(r.heads)-1
 	f, err := r.d.fs.Open(r.d.file(name))
 	if err != nil {
@@ -281,7 +287,6 @@ func (r *replay) walk(i int, each func() error) error {
 		}
 		return window[offset-from:][:n], nil
 	}
-	r.offset, r.prev = segmentHeadBytes, r.sums[i]
 	for last || r.offset != r.heads[i+1].prevEnd || r.prev != r.heads[i+1].prevSum {
 		var head, rec []byte
 		blank := true // the header is all zeros; reading rec may overwrite head
@@ -306,7 +311,7 @@ func (r *replay) walk(i int, each func() error) error {
 			err = r.record(i, bytes.Clone(rec[recordHeadBytes:][:h.length]))
 		}
 		switch {
-		case last && !ok && (!blank || r.provesEnd):
+		case last && !ok && !r.follows && (!blank || r.provesEnd):
 			return r.checkEnd(f, i)
 		case last && (!ok || err != nil): // a write is in progress, or a new segment has been started
 			return nil
@@ -315,10 +320,10 @@ func (r *replay) walk(i int, each func() error) error {
 		case err != nil:
 			return damage(name, r.offset, "%v", err)
 		}
+		r.offset, r.prev = r.offset+int64(len(rec)), sum
 		if err := each(); err != nil {
 			return err
 		}
-		r.offset, r.prev = r.offset+int64(len(rec)), sum
 	}
 	return nil
 }

@@ -176,7 +176,7 @@ func writeDifference(w io.Writer, d *past.Difference) error {
 	if d.Error != "" {
 		text += ": " + d.Error
 	}
-	fmt.Fprintf(w, "%7d x %s\n      %d  %s  %s  %s\n", d.Calls, text, d.Index, logTime(d.Clock), who(call), call.Text)
+	fmt.Fprintf(w, "%7d x %s\n      %d  %s  %s  %s\n", d.Calls, text, d.Index, logTime(d.Clock), call.Who(), call.Text)
 	const indent = "        "
 	switch {
 	case d.Kind == past.OtherEvents:

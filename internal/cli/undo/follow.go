@@ -1,0 +1,146 @@
+package undo
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"math"
+	"runtime"
+	"time"
+
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/cli/hold"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/server/memory"
+	"github.com/syncsh/syncsh/internal/server/past"
+	"github.com/syncsh/syncsh/internal/server/undo"
+	"github.com/syncsh/syncsh/internal/wire"
+	"github.com/syncsh/syncsh/raft"
+)
+
+const (
+	// lagMax is how long the node's log may take to reach an index that the cluster has committed.
+	lagMax    = 10 * time.Second
+	pollEvery = time.Millisecond
+	// closeEnough is the duration of a round of catching up after which a hold has little left to do.
+	closeEnough = 10 * time.Millisecond
+)
+
+// startReplay finds the mistake in the history, and loads the state before it twice.
+func (u *run) startReplay(ctx context.Context) error {
+	status, err := u.client.NodeStatus(ctx)
+	if err != nil {
+		return err
+	}
+	if status.State != nil { // records, which take the least, need almost half of their counted size
+		if err := u.guard.require(status.State.Bytes * 4 / 5); err != nil {
+			return err
+		}
+	}
+	history, err := past.Open(u.Data, guardedFS{u.FS, &u.guard})
+	if err != nil {
+		return err
+	}
+	if history.Cluster() != u.client.ClusterID() {
+		return fmt.Errorf("%s belongs to another cluster", u.Data)
+	}
+	history.Progress = func(done, total uint64) {
+		u.Bar.Show("replay", float64(done)/float64(max(total, 1)), fmt.Sprintf("%d of %d calls", done, total))
+	}
+	if u.mistake, err = undo.Find(ctx, history, u.Request); err != nil {
+		return err
+	}
+	u.showMistake()
+	before := memory.Live()
+	real, err := history.Before(ctx, u.mistake.First())
+	if err != nil {
+		return err
+	}
+	runtime.GC()
+	if err := u.guard.require(max(memory.Live()-before, 0)); err != nil {
+		return err
+	}
+	ideal, err := history.Copy(real)
+	if err != nil {
+		return err
+	}
+	u.replay = undo.NewReplay(real, ideal, u.mistake)
+	u.log = history.Follow(u.replay.Index())
+	return nil
+}
+
+// catchUp replays what the cluster has committed, and repeats that for as long as it gets closer.
+func (u *run) catchUp(ctx context.Context) error {
+	defer u.Bar.Clear()
+	for previous := time.Duration(math.MaxInt64); ; {
+		began := time.Now()
+		at, err := u.position(ctx)
+		if err != nil {
+			return err
+		}
+		if at.Index < u.mistake.Last() {
+			return fmt.Errorf("index %d is not committed: the cluster's log ends at %d", u.mistake.Last(), at.Index)
+		}
+		if err := u.replayTo(ctx, at); err != nil {
+			return err
+		}
+		u.replay.Compare()
+		took := time.Since(began)
+		if took <= closeEnough || took > previous/10*9 {
+			return nil
+		}
+		previous = took
+	}
+}
+
+// position returns an index that includes every acknowledged call, and the cluster's digest there.
+func (u *run) position(ctx context.Context) (at hold.Position, err error) {
+	present, err := u.client.Exec(ctx, wire.OpQuery, client.Linearizable, command.AppendSettings(nil))
+	if err != nil {
+		return at, err
+	}
+	for began := time.Now(); time.Since(began) < lagMax; time.Sleep(pollEvery) {
+		status, err := u.client.NodeStatus(ctx)
+		if err != nil {
+			return at, err
+		}
+		if status.Diverged || status.DigestIndex < max(present.Index, u.replay.Index()) {
+			continue
+		}
+		digest, err := hex.DecodeString(status.Digest)
+		at.Index = status.DigestIndex
+		copy(at.Digest[:], digest)
+		return at, err
+	}
+	return at, errors.New("the node that this command is connected to lags behind the cluster; connect to another")
+}
+
+// replayTo continues the replay to a position, and checks that it has arrived at the cluster's state.
+func (u *run) replayTo(ctx context.Context, at hold.Position) error {
+	const useAnother = "use the directory of a running node that keeps up"
+	advanced := time.Now()
+	for u.replay.Index() < at.Index {
+		err := u.log.Read(ctx, at.Index, func(e raft.Entry) error {
+			if err := u.replay.Apply(e); err != nil {
+				return err
+			}
+			advanced = time.Now()
+			return u.guard.check()
+		})
+		switch {
+		case err != nil:
+			return err
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case time.Since(advanced) > lagMax:
+			return fmt.Errorf("the log in %s ends at index %d, and the cluster's at %d; %s", u.Data, u.replay.Index(), at.Index, useAnother)
+		case u.replay.Index() < at.Index:
+			time.Sleep(pollEvery)
+		}
+	}
+	if u.replay.Digest() != at.Digest {
+		return fmt.Errorf("the replay of %s does not give the cluster's state at index %d; %s, and the cluster's release of syncsh", u.Data, at.Index, useAnother)
+	}
+	return nil
+}

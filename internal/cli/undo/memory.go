@@ -1,0 +1,79 @@
+package undo
+
+import (
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/syncsh/syncsh/internal/cli/tty"
+	"github.com/syncsh/syncsh/persist"
+)
+
+const (
+	// reserveBytes is the memory that the command leaves free, for a node beside it and for what it
+	// allocates itself between two checks.
+	reserveBytes = 96 << 20
+	checkEvery   = 20 * time.Millisecond
+)
+
+// A memoryGuard stops the command before it uses up the memory that it may share with a node.
+// It is safe for concurrent use, since a snapshot is read on another goroutine.
+type memoryGuard struct {
+	free func() int64
+
+	mu      sync.Mutex
+	checked time.Time
+	err     error // once set, it stays
+}
+
+// require returns an error unless there is room for the given bytes.
+func (g *memoryGuard) require(bytes int64) error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.err != nil || bytes == 0 && time.Since(g.checked) < checkEvery {
+		return g.err
+	}
+	g.checked = time.Now()
+	if free := g.free(); free < bytes+reserveBytes {
+		g.err = fmt.Errorf("the replay keeps two copies of the state, and needs at least %s of free memory, but there are %s; run it beside a node with more",
+			tty.Size(uint64(bytes+reserveBytes)), tty.Size(uint64(max(free, 0))))
+	}
+	return g.err
+}
+
+// check returns an error if the reserve is in use. It is cheap enough to call for every entry.
+func (g *memoryGuard) check() error { return g.require(0) }
+
+// refusal returns the error that the guard has returned, if any.
+func (g *memoryGuard) refusal() error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.err
+}
+
+// guardedFS fails reads once memory is short. That also stops the loading of a snapshot, which may be
+// much larger than the present state.
+type guardedFS struct {
+	persist.FS
+	guard *memoryGuard
+}
+
+func (g guardedFS) Open(path string) (persist.File, error) {
+	f, err := g.FS.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	return guardedFile{f, g.guard}, nil
+}
+
+type guardedFile struct {
+	persist.File
+	guard *memoryGuard
+}
+
+func (g guardedFile) ReadAt(p []byte, offset int64) (int, error) {
+	if err := g.guard.check(); err != nil {
+		return 0, err
+	}
+	return g.File.ReadAt(p, offset)
+}

@@ -1,0 +1,391 @@
+package undo
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/test/cluster"
+	"github.com/syncsh/syncsh/internal/test/memnet"
+)
+
+const bank = `
+local Bank = object "bank"
+function Bank:init() self.cents, self.seen, self.bills, self.holds, self.calls = {ann = 1000, bob = 1000}, {}, {}, {}, 0 end
+function Bank.replicated:add(who, n) self.cents[who] = self.cents[who] + n end
+function Bank.replicated:spend(who, n) assert(n <= self.cents[who], "refused") self:add(who, -n) end
+function Bank.replicated:try(who, n)
+  if n > self.cents[who] then return false end
+  self:add(who, -n)
+  return true
+end
+function Bank.replicated:quote(who, n) self:add(who, n) return self.cents[who] end
+function Bank.replicated:announce(who, n) self:add(who, n) emit("balance", self.cents[who]) end
+function Bank.replicated:bill(id, who) self.bills[id] = {cents = self.cents[who]} end
+function Bank.replicated:richest() self:add(self.cents.ann > self.cents.bob and "ann" or "bob", -1) end
+function Bank.replicated:topup(id, who, n)
+  if not self.seen[id] then self.seen[id] = true self:add(who, n) end
+end
+function Bank.replicated:counted(...) self.calls = self.calls + 1 self:topup(...) end
+function Bank.replicated:stamp(id)
+  local session, user = caller()
+  self.bills[id] = {index(), now(), random(1e9), session, user or "", after(1000, "add", "bob", 0)}
+end
+function Bank.replicated:later(id, seconds, method, ...) self.holds[id] = after(seconds, method, ...) end
+function Bank.replicated:stop(id) if cancel(self.holds[id]) then self:add("bob", 1) end end
+function Bank.replicated:remind(who) self.calls = self.calls + 1 if self.cents[who] > 0 then after(100, "add", who, 1) end end
+function Bank.replicated:refund(who) after(100, "add", who, self.cents[who]) end
+`
+
+// A story gets a single node with the bank.
+type story struct {
+	name string
+	run  func(s *scene)
+}
+
+func tell(t *testing.T, stories []story) {
+	for _, story := range stories {
+		memnet.Run(t, story.name, func(t *testing.T) {
+			s := newScene(t, 1)
+			s.deploy("bank.lua", bank)
+			story.run(s)
+		})
+	}
+}
+
+func TestLaterCalls(t *testing.T) {
+	tell(t, []story{
+		{"keep their index, time, random numbers, caller and timer ids", func(s *scene) {
+			bad := s.call("bank:later", "x", 500, "add", "ann", 5)
+			_, err := s.client.As("carl").Call(s.t.Context(), "bank", "stamp", "s")
+			s.must(err)
+			stamp := s.read("bank.bills.s")
+			s.expectFindings(s.mustUndo(s.options(bad)).Differences)
+			s.expect("bank.bills.s", stamp)
+			s.expect("bank.holds", "{}")
+		}},
+		{"block if they would fail", func(s *scene) {
+			bad := s.call("bank:add", "ann", 500)
+			spend := s.call("bank:spend", "ann", 1200)
+			s.expectBlock(s.options(bad), "fails bank:spend")
+			s.mustUndo(s.options(bad, spend))
+			s.expect("bank.cents.ann", "1000")
+		}},
+		{"block if they would act and answer otherwise", func(s *scene) {
+			bad := s.call("bank:add", "ann", 500)
+			s.call("bank:try", "ann", 1200)
+			s.expectBlock(s.options(bad), "acts_otherwise bank:try")
+		}},
+		{"block if they repaired by hand", func(s *scene) {
+			bad := s.call("bank:add", "ann", 500)
+			repair := s.exec("bank.cents.ann = bank.cents.ann - 400")
+			s.expectBlock(s.options(bad), "chunk exec")
+			s.mustUndo(s.options(bad, repair))
+			s.expect("bank.cents.ann", "1000")
+		}},
+		{"differ in their results, events, new values and paths", func(s *scene) {
+			bad := s.call("bank:add", "ann", 500)
+			s.call("bank:quote", "ann", -1)
+			s.call("bank:announce", "ann", -2)
+			s.call("bank:bill", "b", "ann")
+			s.call("bank:richest")
+			s.expectDifference(s.options(bad), "other_result bank:quote", "other_events bank:announce", "other_value bank:bill", "other_paths bank:richest")
+			s.expect("{bank.cents, bank.bills}", `[{"ann":997,"bob":999},{"b":{"cents":997}}]`)
+		}},
+		{"stay without effect if they failed or were declined", func(s *scene) {
+			bad := s.exec("bank.cents.ann = 0")
+			s.failingCall("bank:spend", "ann", 5)
+			s.failingCall("bank:add", "nobody", 5) // with or without the mistake
+			s.call("bank:try", "ann", 7)
+			s.expectDifference(s.options(bad), "failed bank:spend", "declined bank:try")
+			s.expect("bank.cents.ann", "1000")
+		}},
+		{"are left out if they duplicate the mistake", func(s *scene) {
+			bad := s.call("bank:topup", "p1", "ann", 500)
+			s.call("bank:topup", "p1", "ann", 500)
+			if report := s.mustUndo(s.options(bad)); report.Duplicates != 1 {
+				s.t.Errorf("%d duplicates, expected 1", report.Duplicates)
+			}
+			s.expect("bank.cents.ann", "1000")
+		}},
+		{"are reported if a counted duplicate would repeat the mistake", func(s *scene) {
+			bad := s.call("bank:counted", "p1", "ann", 500)
+			s.call("bank:counted", "p1", "ann", 500)
+			s.expectFindings(s.expectRefusal(s.options(bad), "not confirmed").Differences, "repeats bank:counted")
+		}},
+		{"run once although they were retried", func(s *scene) {
+			bad := s.call("bank:add", "ann", 500)
+			opened, err := s.client.Exec(s.t.Context(), client.OpPropose, client.Linearizable, command.AppendOpen(nil))
+			s.must(err)
+			call := command.AppendIn(nil, s.encodeCall("bank:add", "ann", 7), command.OpenedSession(opened), 1, 0)
+			first := s.mustSend(call)
+			s.mustSend(call)
+			s.expectRefusal(s.options(first+1), "had no effect")
+			s.mustUndo(s.options(bad))
+			s.expect("bank.cents.ann", "1007")
+		}},
+		{"may create and drop objects, and change settings", func(s *scene) {
+			s.must(s.client.Create(s.t.Context(), "old", "bank"))
+			bad := s.exec("bank.cents.ann = 0 old:later('x', 100, 'add', 'ann', 1)")
+			s.must(s.client.Create(s.t.Context(), "new", "bank"))
+			s.call("new:add", "ann", 1)
+			s.must(s.client.Drop(s.t.Context(), "old"))
+			s.must(s.client.SetSetting(s.t.Context(), "events", 5))
+			s.mustUndo(s.options(bad))
+			s.expect("{bank.cents.ann, new.cents.ann}", "[1000,1001]")
+		}},
+	})
+}
+
+func TestTimers(t *testing.T) {
+	tell(t, []story{
+		{"of the mistake are undone, or cancelled", func(s *scene) {
+			bad := s.exec(`bank:later("a", 1, "add", "ann", 5) bank:later("b", 50, "add", "ann", 70) bank:later("c", 1, "spend", "bob", 9999)`)
+			s.call("bank:later", "d", 1, "add", "ann", 1)
+			s.call("bank:later", "e", 50, "add", "ann", 2)
+			time.Sleep(2 * time.Second)
+			s.mustUndo(s.options(bad))
+			time.Sleep(time.Minute)
+			s.expect("bank.cents.ann", "1003")
+			if timers, err := s.client.Timers(s.t.Context()); err != nil || timers.Failed != 0 {
+				s.t.Errorf("%d timers are left to retry, expected none: %v", timers.Failed, err)
+			}
+		}},
+		{"that the mistake cancelled block", func(s *scene) {
+			s.call("bank:later", "a", 50, "add", "ann", 5)
+			s.expectBlock(s.options(s.call("bank:stop", "a")), "missing_timer bank:add")
+		}},
+		{"that would have fired block, although they were cancelled again", func(s *scene) {
+			s.call("bank:later", "a", 1, "add", "ann", 5)
+			bad := s.exec(`bank:stop("a") bank:later("a", 50, "add", "ann", 5)`)
+			time.Sleep(2 * time.Second)
+			s.call("bank:stop", "a")
+			s.expectBlock(s.options(bad), "missing_timer bank:add")
+		}},
+		{"that the mistake replaced don't block once they are cancelled in time", func(s *scene) {
+			s.call("bank:later", "a", 50, "add", "ann", 5)
+			bad := s.exec(`bank:stop("a") bank:later("a", 50, "add", "ann", 5)`)
+			s.call("bank:stop", "a")
+			s.mustUndo(s.options(bad))
+			s.expect("bank.cents.bob", "1001")
+		}},
+		{"that were never set block", func(s *scene) {
+			bad := s.exec("bank.cents.ann = 0")
+			s.call("bank:remind", "ann")
+			s.expectBlock(s.options(bad), "needs_timer bank:remind")
+		}},
+		{"with damaged arguments block until they have fired", func(s *scene) {
+			bad := s.exec("bank.cents.ann = 7")
+			s.call("bank:refund", "ann")
+			s.expectBlock(s.options(bad), "missing_timer bank:add")
+			time.Sleep(101 * time.Second)
+			s.mustUndo(s.options(bad))
+			s.expect("bank.cents.ann", "2000")
+		}},
+		{"that failed stay failed, until they are retried", func(s *scene) {
+			s.call("bank:later", "a", 1, "spend", "ann", 5)
+			s.call("bank:later", "b", 1, "spend", "ann", 70)
+			bad := s.exec("bank.cents.ann = 0")
+			time.Sleep(2 * time.Second)
+			s.call("bank:stop", "b") // it finds no waiting timer, in the replay too
+			s.call("bank:add", "ann", 10)
+			_, err := s.client.RetryTimers(s.t.Context(), 0)
+			s.must(err)
+			time.Sleep(2 * time.Second)
+			s.expectDifference(s.options(bad), "failed bank:spend")
+			s.expect("bank.cents", `{"ann":1005,"bob":1000}`)
+		}},
+	})
+}
+
+func TestKeep(t *testing.T) {
+	keeping := func(o Options, paths ...string) Options {
+		o.Keep = keep(paths...)
+		return o
+	}
+	tell(t, []story{
+		{"leaves a path as it is", func(s *scene) {
+			bad := s.call("bank:add", "ann", 500)
+			s.call("bank:bill", "b", "ann")
+			s.expectRefusal(keeping(s.options(bad), "bank.bill"), "does not exist")
+			s.mustUndo(keeping(s.options(bad), "bank.bills"))
+			s.expect("{bank.cents.ann, bank.bills.b.cents}", "[1000,1500]")
+		}},
+		{"refuses a path whose table would go", func(s *scene) {
+			s.expectRefusal(keeping(s.options(s.call("bank:bill", "b", "ann")), "bank.bills.b.cents"), "keep that table")
+		}},
+		{"leaves an object with its timers", func(s *scene) {
+			s.must(s.client.Create(s.t.Context(), "other", "bank"))
+			s.call("other:later", "a", 50, "add", "ann", 5)
+			bad := s.exec(`bank.cents.ann = 0 other:stop("a") other:later("b", 50, "add", "ann", 70)`)
+			s.mustUndo(keeping(s.options(bad), "other"))
+			time.Sleep(time.Minute)
+			s.expect("{bank.cents.ann, other.cents}", `[1000,{"ann":1070,"bob":1001}]`)
+		}},
+		{"is needed for a built-in queue, and takes it whole", func(s *scene) {
+			cluster.DeployBuiltins(s.t, s.client, "queue")
+			s.must(s.client.Create(s.t.Context(), "outbox", "queue"))
+			bad := s.exec(`bank.cents.ann = 0 outbox:put("job")`)
+			s.expectBlock(s.options(bad), "built_in outbox")
+			field := strings.Trim(s.read("(next(outbox))"), `"`)
+			s.expectRefusal(keeping(s.options(bad), "outbox."+field), "kept whole")
+			s.mustUndo(keeping(s.options(bad), "outbox"))
+			s.expect("{bank.cents.ann, (outbox:qsize())}", "[1000,1]")
+		}},
+		{"is not needed for an application's own ledger", func(s *scene) {
+			s.deploy("ledger.lua", `local L = object "ledger" function L.replicated:deposit(n) self.n = n end`)
+			s.mustUndo(s.options(s.call("ledger:deposit", 5)))
+			s.expect("ledger.n", "null")
+		}},
+	})
+}
+
+func TestDeploys(t *testing.T) {
+	shop := func(version int, rounding, factor string) string {
+		return fmt.Sprintf(`local Shop = object("shop", {version = %d})
+function Shop:init() self.price, self.total = 2.5, 0 end
+function Shop:migrate() self.price = %s end
+function Shop.replicated:sell() self.total = self.total + self.price * %s end`, version, rounding, factor)
+	}
+	fixing := func(o Options, fix uint64) Options {
+		o.Fix = fix
+		return o
+	}
+	tell(t, []story{
+		{"are replaced by their fix, with their migration", func(s *scene) {
+			s.deploy("shop.lua", shop(1, "0", "1"))
+			bad := s.deploy("shop.lua", shop(2, "math.floor(self.price) * 100", "10"))
+			s.call("shop:sell")
+			fix := s.deploy("shop.lua", shop(2, "self.price * 100", "1"))
+			call := s.call("shop:sell")
+			s.expectRefusal(s.options(bad), "--fix")
+			s.expectRefusal(fixing(s.options(bad), call), "not a deploy")
+			s.expectRefusal(fixing(s.options(call), fix), "no index to undo is a deploy")
+			s.mustUndo(fixing(s.options(bad), fix))
+			s.expect("{shop.price, shop.total}", "[250,500]")
+			if report := s.mustUndo(fixing(s.options(bad), fix)); report.Index != 0 {
+				s.t.Errorf("the second undo has changed something at %d", report.Index)
+			}
+		}},
+		{"must all be named if they changed the script", func(s *scene) {
+			s.deploy("shop.lua", shop(1, "0", "2"))
+			bad := s.deploy("shop.lua", shop(1, "0", "10"))
+			s.call("shop:sell")
+			worse := s.deploy("shop.lua", shop(1, "0", "100"))
+			s.call("shop:sell")
+			unrelated := s.deploy("bank.lua", bank+"\n")
+			fix := s.deploy("shop.lua", shop(1, "0", "2"))
+			s.expectRefusal(fixing(s.options(bad), unrelated), "corrects no script")
+			s.expectRefusal(fixing(s.options(bad), fix), "was also changed")
+			s.mustUndo(fixing(s.options(bad, worse), fix))
+			s.expect("shop.total", "10")
+		}},
+		{"that created an object need its drop", func(s *scene) {
+			bad := s.deploy("bank.lua", bank+`object("stray", "bank")`)
+			fix := s.deploy("bank.lua", bank)
+			s.expectRefusal(fixing(s.options(bad), fix), "drop it first")
+			s.must(s.client.Drop(s.t.Context(), "stray"))
+			s.mustUndo(fixing(s.options(bad), fix))
+		}},
+		{"after the mistake migrate the repaired data", func(s *scene) {
+			s.deploy("shop.lua", shop(1, "0", "1"))
+			bad := s.exec("shop.price = 9")
+			s.deploy("shop.lua", shop(2, "self.price * 100", "1"))
+			s.mustUndo(s.options(bad))
+			s.expect("shop.price", "250")
+		}},
+		{"with a stepwise migration are left to load", func(s *scene) {
+			s.deploy("shop.lua", shop(1, "0", "1"))
+			bad := s.exec("shop.price = 9")
+			s.deploy("shop.lua", `local Shop = object("shop", {version = 2, stepwise = true})
+function Shop:migrate(from, step) if (step or 0) < 3 then return (step or 0) + 1 end end`)
+			time.Sleep(time.Second)
+			s.expectRefusal(s.options(bad), "stepwise migration")
+		}},
+	})
+}
+
+func TestMistakes(t *testing.T) {
+	tell(t, []story{
+		{"of other kinds are refused", func(s *scene) {
+			s.expectRefusal(s.options(s.mustSend(command.AppendCreate(nil, 0, 0, "other", "bank"))), "syncsh drop")
+			s.expectRefusal(s.options(s.mustSend(command.AppendDrop(nil, 0, 0, "other"))), "syncsh load --at")
+			s.expectRefusal(s.options(s.failingCall("bank:spend", "ann", 5000)), "had no effect")
+			s.expectRefusal(s.options(1), "not a command")
+		}},
+		{"can't cross an undo of another", func(s *scene) {
+			first, second := s.call("bank:add", "ann", 1), s.exec("bank.cents.ann = 5 bank.calls = 9")
+			o := s.options(second)
+			o.Keep = keep("bank.calls")
+			s.mustUndo(o)
+			s.expectRefusal(s.options(first), fmt.Sprintf("%d --keep bank.calls", second))
+			s.expectRefusal(s.options(first, second), "--keep bank.calls")
+			o.Indexes = []uint64{second, first}
+			s.mustUndo(o)
+			s.expect("{bank.cents.ann, bank.calls}", "[1000,9]")
+		}},
+		{"may be an undo", func(s *scene) {
+			repair := s.mustUndo(s.options(s.call("bank:add", "ann", 1))).Index
+			s.mustUndo(s.options(repair))
+			s.expect("bank.cents.ann", "1001")
+		}},
+		{"may be an import, among other calls of its method", func(s *scene) {
+			importRows := func(amounts ...int) (last uint64) {
+				opened, err := s.client.Exec(s.t.Context(), client.OpPropose, client.Linearizable, command.AppendOpenOrdered(nil))
+				s.must(err)
+				for i, n := range amounts {
+					last = s.mustSend(command.AppendIn(nil, s.encodeCall("bank:add", "ann", n), command.OpenedSession(opened), uint64(i+1), 0))
+					s.call("bank:add", "ann", 1)
+				}
+				return last
+			}
+			importRows(10)
+			o := s.options(importRows(100, 200, 300))
+			o.Import = true
+			report := s.mustUndo(o)
+			s.expect("bank.cents.ann", "1014")
+			if rows := report.Mistakes[0].Import; rows == nil || *rows != (Range{o.Indexes[0] - 4, o.Indexes[0]}) || len(report.OtherImports) != 1 {
+				s.t.Errorf("reported the rows %v up to %d, and the other imports %v", rows, o.Indexes[0], report.OtherImports)
+			}
+			// Without --import, the replay would bring the other rows back.
+			s.expectRefusal(s.options(report.Mistakes[0].Index), "--import")
+		}},
+	})
+}
+
+func TestValues(t *testing.T) {
+	tell(t, []story{
+		{"of every kind return, under every kind of key", func(s *scene) {
+			s.exec(`bank.odd = {0/0, 1/0, "\255", [true] = {}, [false] = false, [1.5] = {{{1}}}, [10] = 2, [""] = 3}`)
+			s.mustUndo(s.options(s.exec("bank.odd = {1, [true] = 1, [7] = {}, x = 0/0}")))
+			s.expect(`{table.size(bank.odd), tostring(bank.odd[1]), bank.odd[1.5], bank.odd[false]}`, `[8,"nan",[[[1]]],false]`)
+		}},
+		{"keep the form that they show once they are emptied", func(s *scene) {
+			s.exec(`local list, map = ... list[1], map[1], map[5] = "a", nil, "e" bank.row = {list = list, map = map}`, []any{}, map[int]any{1: "x"})
+			s.mustUndo(s.options(s.exec("bank.row = nil")))
+			s.exec(`bank.row.list[1], bank.row.map[5], bank.row.map[1] = nil, nil, "x"`)
+			values, err := s.client.ExecLuaReadOnly(s.t.Context(), "return bank.row.list, bank.row.map")
+			if got := fmt.Sprint(values); err != nil || got != "[[] map[1:x]]" {
+				s.t.Errorf("got %s, expected an empty list and a map: %v", got, err)
+			}
+		}},
+		{"beyond a limit are refused whole, until its setting is raised", func(s *scene) {
+			s.exec(`for n = 1, 2000 do bank.bills[n] = {note = string.rep("x", 100) .. n} end`)
+			bad := s.exec("bank.bills = {}")
+			for _, limit := range []struct {
+				setting   string
+				low, high float64
+			}{{"state_bytes", 50_000, 0}, {"call_bytes", 1 << 16, 1 << 26}, {"deploy_instructions", 10_000, 1e7}, {"message_bytes", 1 << 12, 1 << 26}} {
+				s.must(s.client.SetSetting(s.t.Context(), limit.setting, limit.low))
+				s.call("bank:bill", limit.setting, "ann") // the replay runs it although its own state exceeds the quota
+				s.expectRefusal(s.options(bad), "raise the setting "+limit.setting)
+				s.must(s.client.SetSetting(s.t.Context(), limit.setting, limit.high))
+			}
+			s.mustUndo(s.options(bad))
+			s.expect("table.size(bank.bills)", "2004")
+		}},
+	})
+}

@@ -1,0 +1,186 @@
+// Package undo takes back a mistake in a running cluster. It is the client's side of `syncsh undo`:
+// it feeds a node's log to the replay of internal/server/undo, reports, and sends the repair.
+//
+// The repair is one chunk that asserts its index. After an error nothing has changed, unless the error
+// says that the outcome is unknown. Repeating an undo is safe in either case.
+package undo
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/cli/hold"
+	"github.com/syncsh/syncsh/internal/cli/tty"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/server/past"
+	"github.com/syncsh/syncsh/internal/server/undo"
+	"github.com/syncsh/syncsh/persist"
+)
+
+// attemptsMax bounds the holds of one undo, each of which delays other clients.
+const attemptsMax = 3
+
+// Options configures Run.
+type Options struct {
+	undo.Request
+	Data   string // the data directory of a running node
+	DryRun bool
+	// Confirm is called at most once, after the differences have been written to Out. It returns nil to
+	// accept them, and those that arise until the repair.
+	Confirm func() error
+
+	Out        io.Writer // receives the report as text
+	Bar        *tty.Bar  // may be nil
+	AllChanges bool      // set Report.Changes
+
+	FS         persist.FS
+	FreeMemory func() int64
+}
+
+// run holds the state of one undo.
+type run struct {
+	Options
+	client *client.Client
+	holder *hold.Holder
+	guard  memoryGuard
+
+	mistake *undo.Mistake
+	replay  *undo.Replay
+	log     *past.Follower
+
+	report    Report
+	shown     int // the number of the replay's findings that Out has received
+	confirmed bool
+}
+
+// errUnknown marks the error of a repair that may have been applied.
+var errUnknown = errors.New("it is safe to repeat the command, which finds out whether anything is left to undo")
+
+// Run takes back a mistake. After an error, the report has whatever was found until then.
+func Run(ctx context.Context, c *client.Client, o Options) (*Report, error) {
+	u := &run{Options: o, client: c, holder: hold.New(c), guard: memoryGuard{free: o.FreeMemory}}
+	u.report = Report{Mistakes: []Mistake{}, Blocks: []Finding{}, Differences: []Finding{}, DryRun: o.DryRun}
+	plan, err := u.repair(ctx)
+	u.Bar.Clear()
+	if blocked, ok := errors.AsType[*undo.BlockedError](err); ok {
+		u.showBlocks(blocked.Blocks)
+	}
+	u.completeReport()
+	switch {
+	case err == nil:
+		return &u.report, u.showOutcome(plan)
+	case errors.Is(err, errUnknown):
+		return &u.report, err
+	}
+	err = cmp.Or(u.guard.refusal(), err) // a read that the guard has failed may look like missing history
+	return &u.report, fmt.Errorf("nothing was changed: %w", err)
+}
+
+// repair returns the plan that it has applied, or that needed not be.
+func (u *run) repair(ctx context.Context) (*undo.Plan, error) {
+	// This fails without the permission, which would otherwise show only after the replay.
+	if _, err := u.client.ExecLuaDryRun(ctx, "return"); err != nil {
+		return nil, err
+	}
+	if err := u.startReplay(ctx); err != nil {
+		return nil, err
+	}
+	if err := u.catchUp(ctx); err != nil {
+		return nil, err
+	}
+	plan, err := u.plan()
+	if err != nil {
+		return nil, err
+	}
+	u.showChanges(plan)
+	u.showDifferences()
+	if u.DryRun || plan.Empty() {
+		return plan, nil
+	}
+	var lost *lostError
+	for range attemptsMax {
+		if err := u.confirm(); err != nil {
+			return nil, err
+		}
+		if err := u.catchUp(ctx); err != nil {
+			return nil, err
+		}
+		if plan, err = u.attempt(ctx); !errors.As(err, &lost) {
+			return plan, err
+		}
+	}
+	return nil, fmt.Errorf("%d attempts have failed: %w", attemptsMax, lost.error)
+}
+
+// commandBytesMax leaves room for the headers in the largest command.
+const commandBytesMax = 63 << 20
+
+// plan returns the repair for the state that the replay has reached.
+func (u *run) plan() (*undo.Plan, error) {
+	plan, err := u.replay.Plan()
+	if err == nil && len(plan.Source)+len(plan.Args) > commandBytesMax {
+		return nil, fmt.Errorf("the repair has %s, which no log entry can hold; use 'syncsh load --at'", tty.Size(uint64(len(plan.Args))))
+	}
+	return plan, err
+}
+
+func (u *run) needsConfirmation() bool { return !u.confirmed && len(u.replay.Findings) > 0 }
+
+func (u *run) confirm() error {
+	if !u.needsConfirmation() {
+		return nil
+	}
+	u.showDifferences()
+	u.confirmed = true
+	return u.Confirm()
+}
+
+// A lostError ends an attempt that had no effect, and that another may follow.
+type lostError struct{ error }
+
+// attempt holds other calls, catches up with them, and sends the repair.
+func (u *run) attempt(ctx context.Context) (*undo.Plan, error) {
+	defer u.holder.Release(context.WithoutCancel(ctx))
+	tooLate := errors.New("other calls came first, because the repair took longer than the cluster holds them; pause the callers")
+	at, err := u.holder.Begin(ctx)
+	if errors.Is(err, hold.ErrUnsupported) {
+		tooLate = fmt.Errorf("other calls came first, and %w; upgrade them, or pause the callers", err)
+		at, err = u.position(ctx)
+	}
+	if err != nil {
+		return nil, lostIfRepeatable(err)
+	}
+	if err := u.replayTo(ctx, at); err != nil {
+		return nil, err
+	}
+	plan, err := u.plan()
+	if err != nil || plan.Empty() {
+		return plan, err
+	}
+	if u.needsConfirmation() {
+		return nil, &lostError{errors.New("a new call would have gone differently without the mistake")}
+	}
+	result, err := u.holder.Exec(ctx, plan.Source, plan.Args)
+	switch code := client.CodeOf(err); {
+	case err == nil:
+		u.report.Index = result.Index
+		return plan, nil
+	case code == client.CodeScript && strings.Contains(err.Error(), command.UndoTooLate):
+		return nil, &lostError{tooLate}
+	case code.Outcome() != command.Nothing:
+		return nil, fmt.Errorf("%w; %w", err, errUnknown)
+	}
+	return nil, lostIfRepeatable(undo.ExplainRejection(err))
+}
+
+func lostIfRepeatable(err error) error {
+	if code := client.CodeOf(err); code.Repeatable() || code == client.CodeSession {
+		return &lostError{err}
+	}
+	return err
+}

@@ -1,0 +1,277 @@
+package undo
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/cli/load"
+	"github.com/syncsh/syncsh/internal/server/past"
+	"github.com/syncsh/syncsh/internal/test/memnet"
+	"github.com/syncsh/syncsh/persist"
+)
+
+// newBusyScene returns three nodes with the bank, on a network with latency.
+func newBusyScene(t *testing.T) *scene {
+	memnet.Of(t).Delay(func(memnet.Packet) time.Duration { return time.Millisecond })
+	s := newScene(t, 3)
+	s.deploy("bank.lua", bank)
+	return s
+}
+
+// An undo works with the directory of any node, while customers change the damaged value.
+func TestUndoUnderTraffic(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s := newBusyScene(t)
+		stop := s.keepCalling("bank:add", "ann", 1)
+		for _, cfg := range s.Configs {
+			o := s.options(s.call("bank:add", "ann", 50_000))
+			o.FS = cfg.FS
+			time.Sleep(100 * time.Millisecond)
+			s.mustUndo(o)
+		}
+		calls := stop()
+		s.expect("bank.cents.ann", fmt.Sprint(1000+calls))
+	})
+}
+
+// Of two undos that have both planned, one wins. The other must not replay it, and refuses until it names
+// both mistakes. Two undos of the same mistake take it back once.
+func TestTwoUndosAtOnce(t *testing.T) {
+	for name, amounts := range map[string][]int{"of different mistakes": {10_000, 200_000}, "of the same": {10_000}} {
+		memnet.Run(t, name, func(t *testing.T) {
+			s := newBusyScene(t)
+			stop := s.keepCalling("bank:add", "ann", 1)
+			var mistakes []uint64
+			for _, n := range amounts {
+				mistakes = append(mistakes, s.call("bank:add", "ann", n))
+			}
+			var planned, ended sync.WaitGroup
+			var reports [2]*Report
+			var errs [2]error
+			planned.Add(2)
+			for i := range 2 {
+				c, o := s.Dial(client.Config{Addrs: s.Addrs[i : i+1]}), s.options(mistakes[i%len(mistakes)])
+				o.Out = afterPlan(func() {
+					planned.Done()
+					planned.Wait()
+				})
+				ended.Go(func() { reports[i], errs[i] = Run(t.Context(), c, o) })
+			}
+			ended.Wait()
+			calls := stop()
+			loser := 0
+			if reports[0].Index != 0 {
+				loser = 1
+			}
+			if errs[1-loser] != nil || reports[1-loser].Index == 0 || reports[loser].Index != 0 {
+				t.Fatalf("the undos ran at %d and %d, expected exactly one: %v", reports[0].Index, reports[1].Index, errs)
+			}
+			if len(amounts) == 1 {
+				s.must(errs[loser])
+			} else {
+				if err := errs[loser]; err == nil || !strings.Contains(err.Error(), "earlier undo") {
+					t.Errorf("the second undo returned %v", err)
+				}
+				s.expect("bank.cents.ann", fmt.Sprint(1000+calls+amounts[loser]))
+				s.mustUndo(s.options(mistakes...))
+			}
+			s.expect("bank.cents.ann", fmt.Sprint(1000+calls))
+		})
+	}
+}
+
+// A call that arrives after the report is judged like any other, before the repair is sent.
+func TestCallAfterTheReport(t *testing.T) {
+	racing := func(s *scene, method string, n int) (*Report, error) {
+		o := s.options(s.call("bank:add", "ann", 500))
+		o.Out = afterPlan(func() { s.call(method, "ann", n) })
+		return s.undo(o)
+	}
+	tell(t, []story{
+		{"survives", func(s *scene) {
+			_, err := racing(s, "bank:spend", 100)
+			s.must(err)
+			s.expect("bank.cents.ann", "900")
+		}},
+		{"blocks", func(s *scene) {
+			report, _ := racing(s, "bank:spend", 1200)
+			s.expectFindings(report.Blocks, "fails bank:spend")
+			s.expect("bank.cents.ann", "300")
+		}},
+		{"needs confirmation", func(s *scene) {
+			if _, err := racing(s, "bank:quote", 1); !errors.Is(err, errNotConfirmed) {
+				s.t.Errorf("the undo returned %v", err)
+			}
+			s.expect("bank.cents.ann", "1501")
+		}},
+	})
+}
+
+// dialWithTap returns a client that calls before ahead of sending each repair. Once deaf is set, it
+// receives nothing more.
+func (s *scene) dialWithTap(before func(), deaf *atomic.Bool) *client.Client {
+	dial := memnet.Dialer(s.t)
+	return s.Dial(client.Config{Dial: func(ctx context.Context, addr string) (net.Conn, error) {
+		conn, err := dial(ctx, addr)
+		return tappedConn{conn, before, deaf}, err
+	}})
+}
+
+type tappedConn struct {
+	net.Conn
+	before func()
+	deaf   *atomic.Bool
+}
+
+func (c tappedConn) Write(p []byte) (int, error) {
+	if bytes.Contains(p, []byte("-- syncsh undo")) {
+		c.before()
+	}
+	return c.Conn.Write(p)
+}
+
+func (c tappedConn) Read(p []byte) (int, error) {
+	for {
+		if n, err := c.Conn.Read(p); err != nil || !c.deaf.Load() {
+			return n, err
+		}
+	}
+}
+
+// A repair that comes after its hold has ended changes nothing. The undo plans again, three times in all.
+func TestLateRepair(t *testing.T) {
+	for _, late := range []int32{2, 3} {
+		memnet.Run(t, fmt.Sprint(late, " times"), func(t *testing.T) {
+			s := newBusyScene(t)
+			o := s.options(s.call("bank:add", "ann", 50_000))
+			stop := s.keepCalling("bank:add", "ann", 1)
+			var sent atomic.Int32
+			c := s.dialWithTap(func() {
+				if sent.Add(1) <= late {
+					time.Sleep(2050 * time.Millisecond)
+				}
+			}, new(atomic.Bool))
+			_, err := Run(t.Context(), c, o)
+			want := 1000 + stop()
+			if late == attemptsMax {
+				want += 50_000
+			}
+			if (err != nil) != (late == attemptsMax) || sent.Load() != attemptsMax {
+				t.Errorf("the undo sent %d repairs, and returned %v", sent.Load(), err)
+			}
+			s.expect("bank.cents.ann", fmt.Sprint(want))
+		})
+	}
+}
+
+// The response to the repair is lost. The error says so, and repeating the command changes nothing more.
+func TestUnknownOutcome(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s := newBusyScene(t)
+		o := s.options(s.call("bank:add", "ann", 500))
+		var deaf atomic.Bool
+		_, err := Run(t.Context(), s.dialWithTap(func() { deaf.Store(true) }, &deaf), o)
+		if !errors.Is(err, errUnknown) || client.CodeOf(err) != client.CodeTimeout {
+			t.Fatalf("the undo returned %v, expected an unknown outcome", err)
+		}
+		s.call("bank:add", "ann", 1)
+		if report := s.mustUndo(o); report.Index != 0 {
+			t.Errorf("the repeated undo changed something at %d", report.Index)
+		}
+		s.expect("bank.cents.ann", "1001")
+	})
+}
+
+// Mirrors see the repair as one change.
+func TestMirrorSeesOneChange(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s := newBusyScene(t)
+		s.deploy("report.lua", `local R = object "report" function R.query:both() return bank.cents.ann .. " " .. bank.cents.bob end`)
+		o := s.options(s.exec("bank:add('ann', -500) bank:add('bob', 500)"))
+		reader := s.Dial(client.Config{})
+		mirror, err := reader.Mirror(t.Context(), client.MirrorOptions{Object: "bank", Path: []any{"cents"}})
+		s.must(err)
+		defer mirror.Close()
+		live, err := reader.Live(t.Context(), client.LiveOptions{Object: "report", Method: "both"})
+		s.must(err)
+		defer live.Close()
+		var readers sync.WaitGroup
+		for want, m := range map[string]*client.Mirror{"map[ann:1000 bob:1000]": mirror, "1000 1000": live.Mirror} {
+			changed := m.Changed()
+			readers.Go(func() {
+				<-changed
+				if got, err := m.Get(t.Context()); err != nil || fmt.Sprint(got) != want {
+					t.Errorf("after the first change, the value is %v, expected %s: %v", got, want, err)
+				}
+			})
+		}
+		s.mustUndo(o)
+		readers.Wait()
+	})
+}
+
+func TestUnusableHistory(t *testing.T) {
+	tell(t, []story{
+		{"of another cluster", func(s *scene) {
+			o := s.options(s.call("bank:add", "ann", 500))
+			o.FS = newScene(s.t, 1).Configs[0].FS
+			s.expectRefusal(o, "another cluster")
+		}},
+		{"that lags", func(s *scene) {
+			o := s.options(s.call("bank:add", "ann", 500))
+			o.FS = o.FS.(*persist.MemFS).Clone()
+			s.call("bank:add", "ann", 1)
+			s.expectRefusal(o, "a running node that keeps up")
+		}},
+		{"with a load", func(s *scene) {
+			o := s.options(s.call("bank:add", "ann", 500))
+			history, err := past.Open(o.Data, o.FS)
+			s.must(err)
+			m, err := history.At(s.t.Context(), o.Indexes[0])
+			s.must(err)
+			l, err := load.Take(m, []string{"bank"})
+			s.must(err)
+			l.Plan.Replace = true
+			_, err = l.Run(s.t.Context(), s.client)
+			s.must(err)
+			s.expectRefusal(o, "is a load")
+		}},
+	})
+}
+
+// The command stops when memory is short: at once if the state can't fit twice, and otherwise when the
+// reserve is reached.
+func TestShortOfMemory(t *testing.T) {
+	tell(t, []story{
+		{"from the start", func(s *scene) {
+			s.exec(`bank.large = string.rep("x", 4e6)`)
+			o := s.options(s.call("bank:add", "ann", 500))
+			o.FreeMemory = func() int64 { return reserveBytes + 2e6 }
+			if report := s.expectRefusal(o, "free memory"); len(report.Mistakes) > 0 {
+				s.t.Error("the history was read")
+			}
+		}},
+		{"later", func(s *scene) {
+			o := s.options(s.call("bank:add", "ann", 500))
+			free := int64(1 << 40)
+			o.FreeMemory = func() int64 { return free }
+			o.Out = afterPlan(func() {
+				free = reserveBytes - 1
+				time.Sleep(time.Second)
+			})
+			if _, err := s.undo(o); err == nil || !strings.Contains(err.Error(), "free memory") {
+				s.t.Errorf("the undo returned %v", err)
+			}
+			s.expect("bank.cents.ann", "1500")
+		}},
+	})
+}

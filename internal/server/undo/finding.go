@@ -1,0 +1,97 @@
+package undo
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/server/past"
+)
+
+// A Kind is a way in which a later command would have gone differently without the mistake.
+type Kind string
+
+// These kinds block an undo.
+const (
+	Fails         Kind = "fails"
+	ActsOtherwise Kind = "acts_otherwise" // it changes other paths, and also returns something else
+	NeedsTimer    Kind = "needs_timer"    // it sets a timer that does not exist
+	MissingTimer  Kind = "missing_timer"  // it has cancelled a timer that is needed, or set it with other arguments
+	ChunkOnDamage Kind = "chunk"          // it is a chunk that has changed a damaged value, perhaps to repair it
+	BuiltIn       Kind = "built_in"       // it leaves an object different that is never rewritten
+)
+
+// These kinds are differences, which the operator may accept.
+const (
+	OtherPaths  Kind = "other_paths"
+	OtherValue  Kind = "other_value" // it stores something else under a new key, as in a receipt
+	OtherResult Kind = "other_result"
+	OtherEvents Kind = "other_events"
+	Repeats     Kind = "repeats"  // it is identical to the mistake, and does what the mistake did
+	Declined    Kind = "declined" // it changed nothing, and stays without effect
+	Failed      Kind = "failed"   // it failed only because of the mistake, and stays failed
+)
+
+// Blocks reports whether findings of this kind forbid the undo.
+func (k Kind) Blocks() bool {
+	return slices.Contains([]Kind{Fails, ActsOtherwise, NeedsTimer, MissingTimer, ChunkOnDamage, BuiltIn}, k)
+}
+
+// indexesMax limits the indexes that a Finding lists.
+const indexesMax = 20
+
+// A Finding groups the commands of one method that differ in the same way. The first is the example.
+type Finding struct {
+	Kind    Kind
+	Method  string // prototype:method, or the kind of command
+	Count   int
+	Indexes []uint64 // of the first few
+
+	Example past.Logged
+	Object  string // the one that the example concerns, if any
+	Was, Is []byte // its encoded results, really and without the mistake; nil if they don't matter
+	Path    []byte // the encoded path at which it differs, if any
+
+	last uint64 // the index that was counted last
+}
+
+func newFinding(kind Kind, method, object string, example past.Logged) *Finding {
+	return &Finding{Kind: kind, Method: method, Count: 1, Indexes: []uint64{example.Index}, Example: example, Object: object, last: example.Index}
+}
+
+// find records that a step differs. is and p may be nil.
+func (r *Replay) find(kind Kind, s *step, is []byte, p path) {
+	method := s.Kind.String()
+	switch {
+	case s.Kind.Deploys():
+		method = command.Deploy.String()
+	case s.Method != "":
+		method = cmp.Or(r.real.Outline().Prototype(s.Object), s.Object) + ":" + s.Method
+	}
+	f := newFinding(kind, method, s.Object, s.logged())
+	if is != nil {
+		f.Was, f.Is = s.real.Result, is
+	}
+	if p != nil {
+		f.Object, f.Path = p[0].String(), encodePath(p)
+	}
+	r.add(f)
+}
+
+func (r *Replay) add(f *Finding) { r.Findings = merged(r.Findings, f) }
+
+// merged adds the finding for one command to a list.
+func merged(list []*Finding, f *Finding) []*Finding {
+	at := slices.IndexFunc(list, func(known *Finding) bool { return known.Kind == f.Kind && known.Method == f.Method })
+	if at < 0 {
+		return append(list, f)
+	}
+	if group := list[at]; group.last != f.last {
+		group.last = f.last
+		group.Count++
+		if len(group.Indexes) < indexesMax {
+			group.Indexes = append(group.Indexes, f.last)
+		}
+	}
+	return list
+}

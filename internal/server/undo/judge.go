@@ -1,0 +1,70 @@
+package undo
+
+import (
+	"bytes"
+	"slices"
+
+	lua "github.com/yuin/gopher-lua"
+
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/luafsm"
+)
+
+// runAndJudge runs a call, chunk or timer on the ideal machine, and records how it differs there.
+//
+// Writing another value over an existing one is no difference: that is how a balance gets repaired.
+func (r *Replay) runAndJudge(s *step, run func() *luafsm.Effect) error {
+	added := slices.DeleteFunc(slices.Clone(s.real.Writes), func(p path) bool { return valueAt(r.ideal, p) != lua.LNil })
+	s.ideal = r.ideal.WithoutQuota(run)
+	if err := r.settle(s); err != nil {
+		return err
+	}
+	is := s.ideal.Result
+	if !command.Succeeded(is) {
+		r.find(Fails, s, is, nil)
+		return nil
+	}
+	if s.Kind == command.Exec {
+		if p := r.firstDiffering(slices.Concat(s.real.Writes, s.ideal.Writes)); p != nil {
+			r.find(ChunkOnDamage, s, nil, p)
+			return nil
+		}
+	}
+	onlyReal, onlyIdeal := without(s.real.Writes, s.ideal.Writes), without(s.ideal.Writes, s.real.Writes)
+	otherPath := r.firstDiffering(slices.Concat(onlyReal, onlyIdeal))
+	otherResult := !bytes.Equal(s.real.Result, is)
+	if otherPath != nil && otherResult { // it does something else than its caller was told
+		r.find(ActsOtherwise, s, is, otherPath)
+		return nil
+	}
+	if len(onlyIdeal) > 0 && r.leftOut[r.hash(s)] {
+		r.find(Repeats, s, nil, onlyIdeal[0])
+	} else if otherPath != nil {
+		r.find(OtherPaths, s, nil, otherPath)
+	} else if p := r.firstDiffering(added); p != nil {
+		r.find(OtherValue, s, nil, p)
+	}
+	if otherResult {
+		r.find(OtherResult, s, is, nil)
+	}
+	if s.real.Events != s.ideal.Events {
+		r.find(OtherEvents, s, nil, nil)
+	}
+	return nil
+}
+
+// firstDiffering returns the first path at which the machines differ, or nil.
+func (r *Replay) firstDiffering(paths []path) path {
+	if at := slices.IndexFunc(paths, r.differs); at >= 0 {
+		return paths[at]
+	}
+	return nil
+}
+
+// without returns the paths that are not among the others, nor above or below one of them.
+func without(paths, others []path) []path {
+	if slices.EqualFunc(paths, others, slices.Equal) {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(paths), newPathSet(others).overlaps)
+}

@@ -1,0 +1,81 @@
+package undo
+
+import (
+	"fmt"
+	"slices"
+
+	lua "github.com/yuin/gopher-lua"
+
+	"github.com/syncsh/syncsh/luafsm/state"
+)
+
+// keepsObject reports whether an object is kept as a whole, which includes its timers.
+func (r *Replay) keepsObject(name string) bool {
+	return slices.ContainsFunc(r.mistake.keep, func(k Kept) bool { return len(k.Path) == 1 && k.Path[0] == lua.LString(name) })
+}
+
+// keep copies to the ideal machine whatever is kept at or below a path that either machine has written.
+func (r *Replay) keep(written path) error {
+	for _, kept := range r.mistake.keep {
+		var err error
+		switch {
+		case hasPrefix(written, kept.Path):
+			err = r.copyReal(written)
+		case hasPrefix(kept.Path, written):
+			err = r.copyReal(kept.Path)
+		}
+		if err != nil {
+			return fmt.Errorf("--keep %s: %w", kept.Text, err)
+		}
+	}
+	return nil
+}
+
+// copyReal gives a path its real value on the ideal machine, if the table above it exists there.
+func (r *Replay) copyReal(p path) error {
+	if !r.differs(p) {
+		return nil
+	}
+	last := len(p) - 1
+	above, keys := p[:last], p[last:]
+	if last == 0 { // an object's table can't be replaced, only its fields
+		real, exists := state.TableOf(valueAt(r.real, p))
+		ideal, wouldExist := state.TableOf(valueAt(r.ideal, p))
+		if !exists || !wouldExist {
+			return nil
+		}
+		above, keys = p, differingKeys(real, ideal)
+	}
+	table, ok := state.TableOf(valueAt(r.ideal, above))
+	if !ok {
+		return nil
+	}
+	return r.ideal.Edit(func(store *state.Store) error {
+		for _, key := range keys {
+			value, err := store.Copy(nil, valueAt(r.real, append(slices.Clip(above), key)), anySize, nil)
+			if err != nil {
+				return err
+			}
+			if err := table.Set(key, value); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// checkKept returns an error if a kept path would not protect what it is meant to.
+func (r *Replay) checkKept() error {
+	for _, kept := range r.mistake.keep {
+		object := kept.Path[0].String()
+		switch {
+		case valueAt(r.real, kept.Path) == lua.LNil:
+			return fmt.Errorf("--keep: %s does not exist", kept.Text)
+		case len(kept.Path) > 1 && r.builtIn(object) != "":
+			return fmt.Errorf("--keep: %s is a built-in object, whose parts must agree, so it can only be kept whole: --keep %[1]s", object)
+		case len(kept.Path) > 1 && r.differs(kept.Path):
+			return fmt.Errorf("--keep: the table that holds %s would not exist without the mistake; keep that table", kept.Text)
+		}
+	}
+	return nil
+}

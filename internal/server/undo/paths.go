@@ -1,0 +1,173 @@
+package undo
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"slices"
+
+	lua "github.com/yuin/gopher-lua"
+
+	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/luafsm"
+	"github.com/syncsh/syncsh/luafsm/state"
+)
+
+// A path is the name of an object, followed by keys.
+type path = []lua.LValue
+
+func valueAt(in *luafsm.Tracer, p path) lua.LValue {
+	if len(p) == 0 {
+		return lua.LNil
+	}
+	value := in.Objects().Get(nil, p[0])
+	for _, key := range p[1:] {
+		table, ok := state.TableOf(value)
+		if !ok {
+			return lua.LNil
+		}
+		value = table.Get(nil, key)
+	}
+	return value
+}
+
+// same reports in constant time whether two stored values are equal, including the forms of their tables.
+func same(a, b lua.LValue) bool {
+	if tableA, ok := state.TableOf(a); ok {
+		tableB, ok := state.TableOf(b)
+		return ok && tableA.Digest() == tableB.Digest()
+	}
+	return a == b || isNaN(a) && isNaN(b)
+}
+
+func isNaN(v lua.LValue) bool {
+	n, ok := v.(lua.LNumber)
+	return ok && math.IsNaN(float64(n))
+}
+
+// differingKeys returns the keys under which two tables have different values.
+func differingKeys(a, b *state.Table) (keys []lua.LValue) {
+	a.Each(nil, func(key, value lua.LValue) bool {
+		if !same(value, b.Get(nil, key)) {
+			keys = append(keys, key)
+		}
+		return true
+	})
+	b.Each(nil, func(key, _ lua.LValue) bool {
+		if a.Get(nil, key) == lua.LNil {
+			keys = append(keys, key)
+		}
+		return true
+	})
+	return keys
+}
+
+// compareKeys orders the keys of stored tables, which are booleans, numbers and strings.
+func compareKeys(a, b lua.LValue) int {
+	if a.Type() != b.Type() {
+		return cmp.Compare(a.Type(), b.Type())
+	}
+	if number, ok := a.(lua.LNumber); ok {
+		return cmp.Compare(number, b.(lua.LNumber))
+	}
+	return cmp.Compare(a.String(), b.String())
+}
+
+func hasPrefix(p, prefix path) bool {
+	return len(p) >= len(prefix) && slices.Equal(p[:len(prefix)], prefix)
+}
+
+func encodePath(p path) []byte {
+	b := codec.AppendArrayLen(nil, len(p))
+	for _, key := range p {
+		b = appendKey(b, key)
+	}
+	return b
+}
+
+func appendKey(b []byte, key lua.LValue) []byte {
+	b, _ = state.AppendValue(b, nil, key, anySize) // a stored key is a scalar
+	return b
+}
+
+// anySize lifts the limit on an encoded value. The limits of a command apply later.
+var anySize = state.Limits{Bytes: math.MaxInt32}
+
+// A pathSet is a set of paths, each with everything below it. The zero value is empty.
+type pathSet struct {
+	whole bool
+	below map[lua.LValue]*pathSet // nil if whole
+}
+
+func newPathSet(paths []path) *pathSet {
+	s := new(pathSet)
+	for _, p := range paths {
+		s.add(p)
+	}
+	return s
+}
+
+func (s *pathSet) add(p path) {
+	for _, key := range p {
+		if s.whole {
+			return
+		}
+		if s.below == nil {
+			s.below = map[lua.LValue]*pathSet{}
+		}
+		if s.below[key] == nil {
+			s.below[key] = new(pathSet)
+		}
+		s = s.below[key]
+	}
+	*s = pathSet{whole: true}
+}
+
+// overlaps reports whether s has p, or a path above or below it.
+func (s *pathSet) overlaps(p path) bool {
+	for _, key := range p {
+		if s.whole {
+			return true
+		}
+		if s = s.below[key]; s == nil {
+			return false
+		}
+	}
+	return true
+}
+
+// narrow reduces s, which must include every path at which two tables differ, to exactly those paths.
+// It searches only the tables that s has as a whole, so once s is narrow, the time that it takes
+// depends on the differences and on the paths added since, and not on the size of the tables.
+func (s *pathSet) narrow(real, ideal *state.Table) {
+	if s.whole {
+		*s = pathSet{}
+		for _, key := range differingKeys(real, ideal) {
+			s.add(path{key})
+		}
+	}
+	for key, inner := range s.below {
+		a, b := real.Get(nil, key), ideal.Get(nil, key)
+		tableA, isTableA := state.TableOf(a)
+		tableB, isTableB := state.TableOf(b)
+		switch {
+		case same(a, b):
+			delete(s.below, key)
+		case isTableA && isTableB && tableA.IsList() == tableB.IsList() && tableA.IsMap() == tableB.IsMap():
+			inner.narrow(tableA, tableB)
+		default:
+			*inner = pathSet{whole: true}
+		}
+	}
+}
+
+// appendPaths appends the paths of s in order, each after the given prefix.
+func (s *pathSet) appendPaths(paths []path, prefix path) []path {
+	if s.whole {
+		return append(paths, slices.Clone(prefix))
+	}
+	for _, key := range slices.SortedFunc(maps.Keys(s.below), compareKeys) {
+		paths = s.below[key].appendPaths(paths, append(prefix, key))
+	}
+	return paths
+}

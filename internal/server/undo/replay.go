@@ -1,0 +1,252 @@
+package undo
+
+import (
+	"fmt"
+	"hash/maphash"
+	"slices"
+
+	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/server/past"
+	"github.com/syncsh/syncsh/luafsm"
+	"github.com/syncsh/syncsh/raft"
+)
+
+// A Replay runs the log as it was, and without a mistake. It is not safe for concurrent use.
+type Replay struct {
+	// Findings describes the later commands that would have gone differently. It only grows.
+	Findings []*Finding
+	// Duplicates counts the calls that were identical to the mistake and changed nothing. They are
+	// left out too, since they would otherwise make the mistake again.
+	Duplicates int
+
+	mistake     *Mistake
+	real, ideal *luafsm.Tracer
+
+	suspects pathSet                   // includes every path at which the machines differ
+	timers   map[int64]timerDifference // exactly the timers in which they differ
+	diverged map[string]past.Logged    // for each object, the first command that left it different
+
+	leftOut map[uint64]bool // hashes of the mistake's calls and chunks
+	seed    maphash.Seed
+
+	scripts   []command.Script          // those that are really deployed
+	corrected map[string]command.Script // by name, those that the ideal machine has in advance
+}
+
+// A step is a command of the log, and what it did on each machine.
+type step struct {
+	command.Command
+	encoded []byte
+	real    *luafsm.Effect
+	ideal   *luafsm.Effect // nil if it was left out
+}
+
+func (s *step) logged() past.Logged {
+	return past.Logged{Index: s.real.Index, Clock: s.real.Clock, Command: slices.Clone(s.encoded)}
+}
+
+// NewReplay takes over two machines with the same state, from before the mistake.
+func NewReplay(real, ideal *luafsm.Machine, mistake *Mistake) *Replay {
+	return &Replay{
+		mistake:   mistake,
+		real:      luafsm.NewTracer(real),
+		ideal:     luafsm.NewTracer(ideal),
+		suspects:  pathSet{whole: true}, // so that no write is remembered until the first comparison
+		timers:    map[int64]timerDifference{},
+		diverged:  map[string]past.Logged{},
+		leftOut:   map[uint64]bool{},
+		seed:      maphash.MakeSeed(),
+		scripts:   real.Setup().Scripts(),
+		corrected: map[string]command.Script{},
+	}
+}
+
+// Index returns the last index that was applied.
+func (r *Replay) Index() uint64 { return uint64(r.real.Machine().Index()) }
+
+// Digest returns the digest of the real state, which must equal the cluster's at that index.
+func (r *Replay) Digest() luafsm.Digest { return r.real.Machine().Digest() }
+
+// Apply applies the next entry. After an error, the mistake can't be undone, and r must not be used.
+func (r *Replay) Apply(e raft.Entry) error {
+	return r.real.Apply(e, func(encoded []byte, real *luafsm.Effect) error {
+		c, err := command.Decode(encoded)
+		if err != nil {
+			return nil // the real machine has rejected it too
+		}
+		s := &step{Command: c, encoded: encoded, real: real}
+		if err := r.follow(s); err != nil {
+			return err
+		}
+		return r.checkMigrations(real.Index)
+	})
+}
+
+// follow does to the ideal machine what a command should have done.
+func (r *Replay) follow(s *step) error {
+	index := s.real.Index
+	ran := s.real.Ran || s.Kind == command.Upgrade
+	succeeded := ran && command.Succeeded(s.real.Result)
+	earlier, isUndo := s.Undo()
+	imported := r.mistake.imported(&s.Command)
+	named := r.mistake.names(index)
+	switch {
+	case !succeeded && (named && !imported || index == r.mistake.name.Fix):
+		return fmt.Errorf("the command at index %d had no effect: it failed, or was a retry of an earlier one", index)
+	case !ran, s.Kind == command.Open:
+		return nil
+	case s.Kind == command.Tick:
+		return r.followTick(s)
+	case !succeeded:
+		if !imported && !isUndo {
+			r.followFailure(s)
+		}
+		return nil
+	case s.Kind.Deploys():
+		return r.followDeploy(s)
+	case named, imported:
+		r.leftOut[r.hash(s)] = true
+		return r.settle(s)
+	case isUndo && index > r.mistake.First():
+		if err := r.mistake.checkCovers(index, earlier); err != nil {
+			return err
+		}
+		return r.settle(s)
+	case s.Kind == command.Call, s.Kind == command.Exec:
+		return r.followCall(s)
+	}
+	return r.followAdministration(s)
+}
+
+// followCall follows a call or chunk that has succeeded.
+func (r *Replay) followCall(s *step) error {
+	rerun := r.rerunning(s, outsideSession(s.encoded))
+	if changedNothing(s.real) {
+		if r.leftOut[r.hash(s)] {
+			r.Duplicates++
+			return nil
+		}
+		if result := r.ideal.Try(rerun); !slices.Equal(result, s.real.Result) { // its caller was told that nothing happened
+			r.find(Declined, s, result, nil)
+			return nil
+		}
+	}
+	return r.runAndJudge(s, rerun)
+}
+
+// followFailure reports a call or chunk that has failed only because of the mistake. It stays failed.
+func (r *Replay) followFailure(s *step) {
+	if s.Kind != command.Call && s.Kind != command.Exec {
+		return
+	}
+	result := r.ideal.Try(r.rerunning(s, outsideSession(s.encoded)))
+	switch {
+	case !command.Succeeded(result):
+	case r.leftOut[r.hash(s)]:
+		r.Duplicates++
+	default:
+		r.find(Failed, s, result, nil)
+	}
+}
+
+// followAdministration follows a command that changes the set of objects, or the configuration.
+func (r *Replay) followAdministration(s *step) error {
+	cmd := outsideSession(s.encoded)
+	switch s.Kind {
+	case command.Load:
+		if s.CommitsLoad() {
+			return fmt.Errorf("index %d is a load, and the calls before a load can't be replayed past it; %s", s.real.Index, useLoad)
+		}
+		return nil
+	case command.Drop, command.DropAll:
+		names := slices.DeleteFunc(append(slices.Clone(s.Objects), s.Object), func(name string) bool { return !r.ideal.Machine().Has(name) })
+		if len(names) == 0 { // only a bad deploy had created them
+			return r.settle(s)
+		}
+		if s.Kind == command.DropAll {
+			cmd = command.AppendDropAll(nil, names)
+		}
+	case command.Timers: // it fails if it names a timer of the mistake
+		s.ideal = r.ideal.WithoutQuota(r.rerunning(s, cmd))
+		return r.settle(s)
+	}
+	return r.mustRun(s, cmd)
+}
+
+// mustRun runs a command whose result is only a report, and which must succeed.
+func (r *Replay) mustRun(s *step, cmd []byte) error {
+	s.ideal = r.ideal.WithoutQuota(r.rerunning(s, cmd))
+	if !command.Succeeded(s.ideal.Result) {
+		r.find(Fails, s, s.ideal.Result, nil)
+	}
+	return r.settle(s)
+}
+
+// rerunning returns a function that runs cmd on the ideal machine, in place of s.
+func (r *Replay) rerunning(s *step, cmd []byte) func() *luafsm.Effect {
+	return func() *luafsm.Effect { return r.ideal.Rerun(s.real, cmd) }
+}
+
+// settle restores the kept paths after a step, and records where the machines may now differ.
+func (r *Replay) settle(s *step) error {
+	written := s.real.Writes
+	if s.ideal != nil {
+		written = slices.Concat(written, s.ideal.Writes)
+	}
+	for _, p := range written {
+		if err := r.keep(p); err != nil {
+			return fmt.Errorf("index %d: %w", s.real.Index, err)
+		}
+	}
+	for _, p := range written {
+		r.suspects.add(p)
+		object := p[0].String()
+		if _, known := r.diverged[object]; !known && r.differs(p) {
+			r.diverged[object] = s.logged()
+		}
+	}
+	r.settleTimers(s)
+	return nil
+}
+
+func (r *Replay) differs(p path) bool { return !same(valueAt(r.real, p), valueAt(r.ideal, p)) }
+
+// checkMigrations refuses a stepwise migration. Its steps would process other rows on each machine.
+func (r *Replay) checkMigrations(index uint64) error {
+	running, halted := r.real.Machine().Migrations()
+	wouldRun, wouldHalt := r.ideal.Machine().Migrations()
+	if running+wouldRun > 0 || halted != wouldHalt {
+		return fmt.Errorf("a stepwise migration is in progress at index %d, and can't be replayed; %s", index, useLoad)
+	}
+	return nil
+}
+
+// hash identifies a call or chunk by its code and arguments.
+func (r *Replay) hash(s *step) uint64 {
+	return maphash.Comparable(r.seed, [...]string{s.Object, s.Method, s.Source, string(s.Args)})
+}
+
+func changedNothing(e *luafsm.Effect) bool {
+	return len(e.Writes) == 0 && len(e.Cancelled) == 0 && e.TimerAfter == e.TimerBefore
+}
+
+// outsideSession returns a command that is not deduplicated, but has the same sender and caller.
+func outsideSession(cmd []byte) []byte {
+	sender, inner := command.DecodeBy(cmd)
+	head, fields, err := command.Split(inner)
+	if err != nil || !head.In {
+		return cmd
+	}
+	r := codec.NewReader(inner)
+	inner = codec.AppendArrayLen(nil, r.Len()-1)
+	inner = codec.AppendUints(inner, uint64(head.Kind), head.Session, head.Serial)
+	return sentBy(sender, append(inner, fields...))
+}
+
+func sentBy(sender command.Sender, cmd []byte) []byte {
+	if sender == (command.Sender{}) {
+		return cmd
+	}
+	return sender.Append(nil, cmd)
+}
