@@ -107,6 +107,7 @@ type Gossip struct {
 	meta    Meta
 	encoded []byte
 	members map[string]Member // the other members, by name
+	left    bool              // Leave was called
 	closed  bool
 
 	stranger   *foreignError // the last node that was refused because it belongs to another cluster
@@ -213,6 +214,9 @@ func (g *Gossip) broadcast() {
 	for {
 		select {
 		case <-g.publish:
+			if g.hasLeft() { // memberlist forgets a member that has left, and UpdateNode then panics
+				return
+			}
 			// A timeout only means that no member has received the update yet. It stays
 			// queued, and push/pull also delivers it.
 			_ = g.list.UpdateNode(broadcastTimeout)
@@ -222,8 +226,14 @@ func (g *Gossip) broadcast() {
 	}
 }
 
-// SetMeta updates this member's metadata and broadcasts it asynchronously. An empty Addr
-// keeps the current one.
+func (g *Gossip) hasLeft() bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.left
+}
+
+// SetMeta updates this member's metadata and broadcasts it asynchronously, unless the member
+// has left. An empty Addr keeps the current one.
 func (g *Gossip) SetMeta(m Meta) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -293,6 +303,7 @@ func (g *Gossip) HandleStream(conn net.Conn) { g.transport.handleStream(conn) }
 func (g *Gossip) Leave(timeout time.Duration) error {
 	g.mu.Lock()
 	closed := g.closed
+	g.left = true
 	g.mu.Unlock()
 	if closed {
 		return errClosed

@@ -237,6 +237,31 @@ func TestThreeFindEachOther(t *testing.T) {
 	})
 }
 
+// A node may take long to stop after it has left, and change its metadata meanwhile. By then
+// memberlist has forgotten it.
+func TestMetaLongAfterLeaving(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		n1 := startPeer(t, "n1", nil)
+		n2 := startPeer(t, "n2", withJoin(n1.addr))
+		awaitPeer(t, n1, "n2 has joined", func() bool { return n1.aliveNames() == "n1 n2" })
+		if err := n2.Leave(time.Second); err != nil {
+			t.Fatal(err)
+		}
+		meta := n2.Meta()
+		for range 4 {
+			time.Sleep(gossipToTheDead * 3 / 4)
+			meta.Full = !meta.Full
+			if err := n2.SetMeta(meta); err != nil {
+				t.Fatal(err)
+			}
+		}
+		time.Sleep(pushPullInterval)
+		if got := n1.aliveNames(); got != "n1" {
+			t.Errorf("the live members are %q, want only n1", got)
+		}
+	})
+}
+
 // A node keeps retrying an address in its join list until another node starts there. The list may
 // also contain the node's own address.
 func TestJoinIsRetried(t *testing.T) {
