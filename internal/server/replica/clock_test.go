@@ -2,6 +2,7 @@ package replica
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/syncsh/syncsh/internal/wire"
@@ -168,6 +169,116 @@ func TestJumpsEndOnceTheClockIsConfirmed(t *testing.T) {
 	o.r.SetClocks(o.now, o.r.mono)
 	o.deliverClockReport(3, o.now)
 	wantLag("after a later step of two clocks", lagMs)
+}
+
+// deliverLateReports delivers a report from each of the other two voters, whose clocks are right.
+func (o *testReplica) deliverLateReports(delayMs int64, applied raft.Index) {
+	o.t.Helper()
+	for _, from := range []raft.ID{2, 3} {
+		report := &wire.Report{ClockMs: o.now - delayMs, Applied: applied}
+		if err := o.r.Step(wire.PeerMessage{From: from, Report: report}, nil); err != nil {
+			o.t.Fatal(err)
+		}
+	}
+	o.processOutput()
+}
+
+// leadFor lets time pass on a leader whose heartbeats are answered at once.
+func (o *testReplica) leadFor(ms int64) {
+	o.t.Helper()
+	const stepMs = 1000 // most ticks are skipped, so that an hour passes quickly
+	for ; ms > 0; ms -= stepMs {
+		o.now += stepMs - observeTicks*TickMs
+		o.monotonicMs += stepMs - observeTicks*TickMs
+		o.tickN(observeTicks)
+		for _, m := range o.messages {
+			if m.To == 2 && m.Kind == raft.MsgHeartbeat {
+				o.step(raft.Message{Kind: raft.MsgHeartbeatReply, From: 2, Term: m.Term, Stream: m.Stream})
+			}
+		}
+		o.ackAll(2)
+	}
+}
+
+// All clocks are right, and the reports are late, by up to an hour. The log clock stays right, whether
+// or not there are calls, and no alarm claims that a clock is wrong.
+func TestLateReportsAreNoSlowClocks(t *testing.T) {
+	for _, delayMs := range []int64{2000, 60_000, 3_600_000} {
+		for _, busy := range []bool{false, true} {
+			o := newTestReplica(t, 3)
+			o.becomeLeader()
+			var applied []raft.Index // by the followers, in each second
+			for second := range delayMs/1000 + 60 {
+				if busy {
+					o.callTimestamp()
+				}
+				applied = append(applied, o.r.Commit())
+				madeIn := max(second-delayMs/1000, 0)
+				o.deliverLateReports(1000*(second-madeIn), applied[madeIn])
+				o.leadFor(1000)
+			}
+			if lag := o.now - o.callTimestamp(); lag != 0 {
+				t.Errorf("delay %d ms, busy %v: the log clock lags by %d ms", delayMs, busy, lag)
+			}
+			alarm := o.r.ClockSkew()
+			if delayMs > skewAlarmMs != strings.HasSuffix(alarm, "or its reports are delayed") {
+				t.Errorf("delay %d ms, busy %v: the alarm is %q", delayMs, busy, alarm)
+			}
+		}
+	}
+}
+
+// A new leader's log clock lags, and the reports that could confirm its wall clock are late. It must
+// not settle for the time in those reports, because the next leader would jump from there.
+func TestNewLeaderWithLateReports(t *testing.T) {
+	for _, delayMs := range []int64{2000, 60_000} {
+		o := newTestReplica(t, 3)
+		o.becomeLeader()
+		o.callTimestamp()
+		o.becomeFollower()
+		o.now += nightMs
+		o.winElectionWithoutClock()
+		before := o.r.Commit()
+		o.ackAll(2)
+		o.leadFor(delayMs)
+		if o.deliverLateReports(delayMs, before); !o.r.clocks.unsure {
+			t.Errorf("delay %d ms: calls are admitted on reports of unknown age", delayMs)
+		}
+		o.deliverLateReports(delayMs, o.r.Commit())
+		if lag := o.now - o.callTimestamp(); lag != 0 {
+			t.Errorf("delay %d ms: the log clock lags by %d ms", delayMs, lag)
+		}
+	}
+}
+
+// The leader's clock is ahead. A voter returns after a long absence, and for all that the leader knows
+// its first report was as long in transit. That must not count as support for the wrong clock.
+func TestReturningVoterConfirmsNoWrongClock(t *testing.T) {
+	c := newTestCluster(t, 3, 0)
+	c.member(1).down = true
+	c.member(2).clockSkewMs = 30_000
+	c.member(2).r.LostPeer(1)
+	c.member(3).r.LostPeer(1)
+	c.member(2).campaign()
+	c.tickN(60 * ticksPerSecond)
+	c.member(1).down = false
+	if ahead := c.logClockErrorMs(); c.leader().id != 2 || ahead < -agreeMs || ahead > 0 {
+		t.Errorf("member %d leads, and the log clock is %d ms ahead", c.leader().id, ahead)
+	}
+}
+
+// The clocks of both followers are set back. Once a call has shown that their reports are not late,
+// the log clock follows the majority.
+func TestMajoritySlowsTheLogClock(t *testing.T) {
+	const skewMs = -3000
+	c := newTestCluster(t, 3, 0)
+	c.member(2).clockSkewMs = skewMs
+	c.member(3).clockSkewMs = skewMs
+	c.logClockErrorMs()
+	c.tickN(60 * ticksPerSecond)
+	if ahead := c.logClockErrorMs(); !agree(ahead, skewMs) {
+		t.Errorf("the log clock is %d ms ahead, want about %d", ahead, skewMs)
+	}
 }
 
 func TestAlarmForALogClockThatIsAhead(t *testing.T) {

@@ -47,7 +47,7 @@ type observed struct {
 	wire.Report
 	reported   bool
 	reportedAt int64
-	clock      int64 // the member's wall clock minus the leader's monotonic clock, in ms
+	clock      clockBounds
 
 	aliveAt   int64 // when the member last responded
 	healthy   bool  // the member responds, is caught up and reports no fault
@@ -86,8 +86,9 @@ func (r *Replica) stepReport(from raft.ID, report *wire.Report) {
 	}
 	r.raft.AnnounceCommits(from, report.Watched)
 	o := r.observed(from)
+	r.boundClock(o, report)
 	o.Report, o.reported, o.reportedAt = *report, true, r.ran
-	if o.clock = report.ClockMs - int64(r.mono); r.clocks.mayJump {
+	if r.clocks.mayJump {
 		r.compareClocks()
 	}
 	if c, ok := r.announcement(); ok {
