@@ -73,6 +73,32 @@ func TestSlowDiskHandsOver(t *testing.T) {
 	})
 }
 
+// In a quiet cluster, a single slow sync does not move the leader, however often it recurs between
+// fast ones. A disk whose every sync is slow does, even if calls are rare.
+func TestSlowSyncsInAQuietCluster(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		leader := startWatched(t, "fsync")[0]
+		callWithSync := func(delay time.Duration) {
+			leader.disk.delay.Store(int64(delay))
+			leader.inc(t)
+			time.Sleep(2 * paceLooks * paceEvery)
+		}
+		for range paceLooks + 1 {
+			callWithSync(0)
+			callWithSync(slowSync)
+			if !leader.leads.Load() {
+				t.Fatal("one slow sync has moved the leader")
+			}
+		}
+		for range paceLooks - 1 {
+			callWithSync(slowSync)
+		}
+		if leader.leads.Load() {
+			t.Errorf("the node still leads after %d slow syncs in a row", paceLooks)
+		}
+	})
+}
+
 // A leader is too slow if the other voters can form a majority without it, using only nodes whose
 // disks are at least 8 times faster than its own.
 func TestTooSlow(t *testing.T) {
