@@ -9,10 +9,18 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// StallTicks is how many ticks may fall due during a Write before the host stops feeding the
+// stallMsMax outlasts the occasional slow sync of a cloud disk. Replacing a leader whose disk has
+// died takes up to that much longer than the election.
+const stallMsMax = 500
+
+// StallTicks returns how many ticks may fall due during a Write before the host stops feeding the
 // replica until it ends. A leader whose disk stalls must fall silent, so that another is elected.
-// Holding back its ticks is not enough, because reads cause heartbeats too.
-const StallTicks = HeartbeatTicks
+// Holding back its ticks is not enough, because reads cause heartbeats too. A short election timeout
+// asks for a quick failover, so the limit stays below it.
+func (r *Replica) StallTicks() int {
+	election := r.raft.ElectionTicks()
+	return min(election-election/6, int(stallMsMax/r.cfg.TickMs))
+}
 
 // A Write is all the work on the log that has gathered since the previous one. Its saves share one
 // sync.

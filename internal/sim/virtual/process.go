@@ -158,7 +158,7 @@ func (p *Process) tickLater() {
 func (p *Process) Idle() bool { return len(p.inputs)+len(p.Saves)+len(p.works) == 0 }
 
 // busy reports whether the loop is waiting for a stalled disk.
-func (p *Process) busy() bool { return p.Writing() && p.ticksDue >= replica.StallTicks }
+func (p *Process) busy() bool { return p.Writing() && p.ticksDue >= p.StallTicks() }
 
 // wake schedules a turn of the loop, unless it is waiting for the disk.
 func (p *Process) wake() {

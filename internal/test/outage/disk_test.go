@@ -1,8 +1,10 @@
 package outage
 
 import (
+	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -21,6 +23,8 @@ type disk struct {
 	dir      string
 	syncTime atomic.Int64 // a time.Duration
 	fillers  atomic.Int64 // the disk is full unless this is 0
+	// jitter, if set, returns how much longer than syncTime a sync takes.
+	jitter atomic.Pointer[func() time.Duration]
 }
 
 type diskFile struct {
@@ -55,6 +59,18 @@ func (d *disk) isFull() bool { return d.fillers.Load() > 0 }
 func (d *disk) slowDown(by time.Duration) (restore func()) {
 	d.syncTime.Add(int64(by))
 	return func() { d.syncTime.Add(-int64(by)) }
+}
+
+// vary adds a random time to each sync.
+func (d *disk) vary(seed uint64, draw func(*rand.Rand) time.Duration) {
+	var mu sync.Mutex
+	rng := rand.New(rand.NewPCG(seed, 0))
+	jitter := func() time.Duration {
+		mu.Lock()
+		defer mu.Unlock()
+		return draw(rng)
+	}
+	d.jitter.Store(&jitter)
 }
 
 // cutPower stops the disk's node, and loses a random part of what it has not synced.
@@ -102,5 +118,8 @@ func (f diskFile) WriteAt(b []byte, offset int64) (int, error) {
 
 func (f diskFile) Sync() error {
 	time.Sleep(time.Duration(f.disk.syncTime.Load()))
+	if jitter := f.disk.jitter.Load(); jitter != nil {
+		time.Sleep((*jitter)())
+	}
 	return f.File.Sync()
 }
