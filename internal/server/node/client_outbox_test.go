@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"io"
 	"net"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -92,5 +93,36 @@ func TestOutboxOrder(t *testing.T) {
 	defer o.mu.Unlock()
 	if o.direct != nil || o.waiting() != 0 {
 		t.Errorf("after the end: direct %v, %d bytes wait", o.direct != nil, o.waiting())
+	}
+}
+
+// After a burst, an outbox gives its borrowed buffer back, and another connection borrows it. If the
+// first still used it, one client would be sent the other's result.
+func TestOutboxesShareNoBuffer(t *testing.T) {
+	queue := func(o *outbox, text string) {
+		o.reserve(len(text))
+		o.buf = append(o.buf, text...)
+	}
+	burst := strings.Repeat("b", 2*clientKeepBytesMax)
+	for range 100 { // a sync.Pool may drop a buffer instead of lending it again
+		var received strings.Builder
+		first, second := newOutbox(), newOutbox()
+		first.keep = clientKeepBytesMax
+		second.keep = clientKeepBytesMax
+		first.use(func(b []byte) int {
+			received.Write(b)
+			return len(b)
+		})
+		queue(&first, burst)
+		first.flush(true)
+		received.Reset()
+
+		const own = "the first client's result"
+		queue(&first, own)
+		queue(&second, strings.Repeat("the second client's result", 100))
+		first.flush(true)
+		if got := received.String(); got != own {
+			t.Fatalf("the first client received %q, want %q", got, own)
+		}
 	}
 }

@@ -196,3 +196,23 @@ func TestCallsDuringAWrite(t *testing.T) {
 		}
 	}
 }
+
+// The periodic sync of an Async store also happens in a busy log, where every write has entries to save.
+func TestBusyAsyncLogIsSynced(t *testing.T) {
+	v := newVoter(t)
+	v.store.durability = Async
+	v.appendEntry(2, 2, 1)
+	v.must(v.finish(v.driver.BeginWrite()))
+	const last = 10
+	for index := raft.Index(3); index <= last; index++ {
+		v.must(v.driver.Tick()) // without a FlushMs, a sync is due if the previous write had none
+		v.appendEntry(index, 2, 2)
+		v.must(v.finish(v.driver.BeginWrite()))
+		if index%2 == 0 && v.store.unflushed {
+			t.Fatalf("the log is not synced after index %d", index)
+		}
+	}
+	if entries := v.afterPowerCut().Entries; len(entries) != last {
+		t.Errorf("%d entries have survived a power cut, want %d", len(entries), last)
+	}
+}
