@@ -37,17 +37,46 @@ func (c *Client) PendingTimers(ctx context.Context, object, after string, limit 
 }
 
 // RetryTimers reschedules the failed timer with the given id, or all of them for AllTimers.
-// It returns the number rescheduled.
+// It returns the number rescheduled. Many timers take several commands, so an error may leave
+// some of them rescheduled; their number is returned with it.
 func (c *Client) RetryTimers(ctx context.Context, id uint64) (uint64, error) {
 	return c.resolveTimers(ctx, command.RetryTimers, id)
 }
 
 // DiscardTimers deletes the failed timer with the given id, or all of them for AllTimers.
-// It returns the number deleted.
+// It returns the number deleted, like RetryTimers.
 func (c *Client) DiscardTimers(ctx context.Context, id uint64) (uint64, error) {
 	return c.resolveTimers(ctx, command.DiscardTimers, id)
 }
 
 func (c *Client) resolveTimers(ctx context.Context, action command.TimerAction, id uint64) (uint64, error) {
+	if id == AllTimers {
+		if s, err := c.NodeStatus(ctx); err == nil && s.Machine >= command.TimersAfter.Since() {
+			return c.resolveTimersInPages(ctx, action)
+		}
+	}
 	return execOne(ctx, c, wire.OpPropose, c.cfg.Mode, command.AppendTimers(nil, action, id), (*codec.Decoder).Uint)
+}
+
+// resolveTimersInPages lets other calls run between the pages. After an error, it returns the number
+// of timers in the earlier pages.
+func (c *Client) resolveTimersInPages(ctx context.Context, action command.TimerAction) (total uint64, err error) {
+	var after uint64
+	for {
+		res, err := c.Exec(ctx, wire.OpPropose, c.cfg.Mode, command.AppendTimersAfter(nil, action, after))
+		if err != nil {
+			return total, err
+		}
+		values := codec.NewReader(res.Values)
+		values.Array(2)
+		count := values.Uint()
+		after = values.Uint()
+		if err := values.End(); err != nil {
+			return total, unreadable(err)
+		}
+		total += count
+		if after == 0 {
+			return total, nil
+		}
+	}
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/wire"
 )
 
 // supports reports whether the cluster's machine version has a kind of command, at the given log index
@@ -48,6 +49,7 @@ func (s *Status) addMachine(members []Member, answers []*timed) {
 		if a.Applied == s.Index.Applied {
 			s.FailedTimers, s.Migrating = a.FailedTimers, a.Migrating
 			s.VotersTarget, s.SessionsEvicted = a.VotersTarget, a.SessionsEvicted
+			s.TimersEvicted = timersEvicted(a.Memory)
 		}
 	}
 	if highest <= s.Machine {
@@ -68,4 +70,13 @@ func (s *Status) addMachine(members []Member, answers []*timed) {
 		s.UpgradeHeldBy = append(s.UpgradeHeldBy, UpgradeBlocker{members[i].Name, why})
 	}
 	slices.SortFunc(s.UpgradeHeldBy, func(x, y UpgradeBlocker) int { return cmp.Compare(x.Name, y.Name) })
+}
+
+func timersEvicted(memory []wire.HolderUsage) uint64 {
+	for _, h := range memory {
+		if h.Name == "failed_timers" {
+			return h.Shed
+		}
+	}
+	return 0
 }

@@ -53,6 +53,9 @@ func (p *program) readContracts(c *code) error {
 			strict[d.script] = append(strict[d.script], d.order...)
 		}
 		for _, m := range d.order {
+			if !c.rules(m.script).has(quirkOnlyASCIISpaces) {
+				m.doc = signature.PlainDoc(m.doc)
+			}
 			if !d.strict || d.script != m.script {
 				others[m.script] = append(others[m.script], m)
 			}
@@ -139,13 +142,16 @@ func (p *program) readByRules(r *reading, methods []*method) error {
 }
 
 func (p *program) readAnnotations(r *reading, methods []*method) error {
-	annotations, err := signature.ReadStrict(r.sources)
+	rules, sources := limits{version: r.rules}, r.sources
+	if !rules.has(quirkOnlyASCIISpaces) {
+		sources = signature.PlainScripts(sources)
+	}
+	annotations, err := signature.ReadStrict(sources)
 	if err != nil {
 		return err
 	}
 	wrappers := p.newWrappers(annotations)
 	indirect := map[string]bool{} // the names of the public methods that are defined indirectly
-	rules := limits{version: r.rules}
 	for i, m := range methods {
 		if m.kind == kindLocal && !rules.has(quirkPrivateLocalRejected) {
 			annotations.SkipLocal(r.methods[i].Method)

@@ -217,7 +217,7 @@ func TestLoadRefusals(t *testing.T) {
 	} {
 		e := from.extract("acme*")
 		e.plan.Replace = !strings.Contains(want, "exists already")
-		r := newRig(t)
+		r := rigAt(t, 7) // the last version that limits the number of failed timers
 		r.mustDeploy("shop.lua", tenantScript("version = 2", ""))
 		r.stage(e)
 		if cause(r); r.m.IndexFloor() > 0 {

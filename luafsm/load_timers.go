@@ -78,6 +78,8 @@ func (m *Machine) adoptTimer(o *object, id int64, staged *state.Table) {
 			t.SetString("error", lua.LString(clipError(textOf(staged, nil, "error")))),
 			t.SetString("failed", lua.LNumber(numberOf(staged, nil, "failed"))),
 			m.store.Section(sectionFailed).Set(lua.LNumber(id), t))
+		noteFailed(m.store, m.limits, id, t, true)
+		m.noExcess = false
 	}
 	noteOwner(m.store, m.limits, o.name, id, lua.LTrue)
 	noteAlias(m.store, t, lua.LNumber(id))
@@ -91,11 +93,10 @@ func (m *Machine) timerCounts() command.TimerCounts {
 	}
 }
 
-// checkLoadedTimers returns an error if a load would exceed a limit on timers. Evicting failed timers
-// instead would lose those of other objects.
+// checkLoadedTimers returns an error if a load would exceed a limit on timers, rather than evict some.
 func (m *Machine) checkLoadedTimers(plan command.LoadPlan) error {
 	kept := m.timerCounts()
-	if m.timersFit(kept, plan.Timers) == nil { // saves visiting the timers that the load replaces
+	if m.timersFit(kept, plan) == nil { // saves visiting the timers that the load replaces
 		return nil
 	}
 	for _, o := range plan.Objects {
@@ -108,14 +109,17 @@ func (m *Machine) checkLoadedTimers(plan command.LoadPlan) error {
 			}
 		})
 	}
-	return m.timersFit(kept, plan.Timers)
+	return m.timersFit(kept, plan)
 }
 
-func (m *Machine) timersFit(kept, added command.TimerCounts) error {
+func (m *Machine) timersFit(kept command.TimerCounts, plan command.LoadPlan) error {
 	const discard = "; discard some with 'syncsh timers'"
+	added := plan.Timers
 	switch {
 	case added.Pending > 0 && kept.Pending+added.Pending > timersMax:
 		return &failure{command.CodeBudget, fmt.Sprintf("the cluster would have %d timers, the limit is %d", kept.Pending+added.Pending, timersMax)}
+	case !m.limits.has(quirkFewFailedTimers):
+		return m.failedTimersFit(plan)
 	case added.Failed > 0 && kept.Failed+added.Failed > failedTimersMax:
 		return &failure{command.CodeBudget, fmt.Sprintf("the cluster would have %d failed timers, the limit is %d%s", kept.Failed+added.Failed, failedTimersMax, discard)}
 	case added.Failed > 0 && kept.FailedBytes+added.FailedBytes > int64(m.limits.failedBytes()):
@@ -123,4 +127,16 @@ func (m *Machine) timersFit(kept, added command.TimerCounts) error {
 			kept.FailedBytes+added.FailedBytes, m.limits.failedBytes(), discard, settingQuota)}
 	}
 	return nil
+}
+
+// failedTimersFit returns an error if a load's own failed timers exceed both their share, and the room
+// that they could borrow. Those that the cluster has are left to the usual eviction.
+func (m *Machine) failedTimersFit(plan command.LoadPlan) error {
+	failed := plan.Timers.FailedBytes
+	total := m.used() - m.sizeOf(sectionLoad, sectionStaged) + max(int64(plan.Bytes), failed)
+	if failed <= int64(m.limits.failedBytes()) || total <= m.limits.borrowingLimit() {
+		return nil
+	}
+	return &failure{command.CodeBudget, fmt.Sprintf("failed timers would take %d bytes, and some would be evicted; raise the setting %s to %d",
+		failed, settingQuota, (total/3+1)*4)}
 }

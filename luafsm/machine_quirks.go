@@ -170,6 +170,16 @@ const (
 	quirkNoRecordDiscount quirk = 7
 )
 
+// Quirks of version 7.
+const (
+	// The oldest failed timers are evicted beyond failedTimersMax or limits.failedBytes, whatever
+	// room the quota has.
+	quirkFewFailedTimers quirk = 8
+	// A non-breaking space in an annotation is not a space. A script keeps this quirk until it
+	// changes: see code.rules.
+	quirkOnlyASCIISpaces quirk = 8
+)
+
 // has reports whether the machine version in effect has a quirk.
 func (l *limits) has(q quirk) bool { return l.version < int(q) }
 

@@ -14,7 +14,7 @@ import (
 
 // MachineVersion is the highest machine version that this build supports. Different
 // versions may give different results for the same entry.
-const MachineVersion = 7
+const MachineVersion = 8
 
 const firstVersion = 1
 
@@ -64,12 +64,16 @@ func (m *Machine) upgrade(b []byte, to int) []byte {
 	m.keepCallLimits(&raised)
 	unlisted, noWaits := m.limits.has(quirkTimersLost), m.limits.has(quirkNoWaits)
 	unindexed := m.limits.has(quirkOwnSessionsEvicted)
+	fewFailed := m.limits.has(quirkFewFailedTimers)
 	*m.limits, m.code, p.x.limits = readLimits(m.store), next, m.limits
 	if unlisted {
 		m.listOwners()
 	}
 	if unindexed && !m.limits.has(quirkOwnSessionsEvicted) {
 		m.indexOwners()
+	}
+	if fewFailed && !m.limits.has(quirkFewFailedTimers) {
+		m.indexFailed()
 	}
 	if noWaits && !m.limits.has(quirkNoWaits) {
 		m.unpark(p, m.roots) // timers that a migration blocks will be parked again, this time with their blocker

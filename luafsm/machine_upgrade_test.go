@@ -36,8 +36,8 @@ func TestUpgrade(t *testing.T) {
 	r.mustDeploy("counter.lua", script(t, "counter.lua"))
 	before := r.m.Digest()
 	r.expect("to 1", r.cmd(command.AppendUpgrade(nil, 1)), "bad_argument: the machine has version 1 already")
-	d := r.m.DryRun(command.AppendUpgrade(nil, 9), r.clock, nil)
-	r.expect("dry run", show(decodeResult(t, d)), "closed: luafsm: this program is too old for the cluster's machine version: 9, this program runs "+fmt.Sprint(next))
+	d := r.m.DryRun(command.AppendUpgrade(nil, 99), r.clock, nil)
+	r.expect("dry run", show(decodeResult(t, d)), "closed: luafsm: this program is too old for the cluster's machine version: 99, this program runs "+fmt.Sprint(next))
 	if r.m.Err() != nil || r.m.Version() != 1 {
 		t.Error("a dry run stopped the machine")
 	}

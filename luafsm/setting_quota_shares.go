@@ -12,6 +12,9 @@ import (
 // shareBaseMin is the minimum quota that share assumes.
 const shareBaseMin = 32 << 20
 
+// failedShareDivisor gives the share of the failed timers. They may borrow more; see timer_eviction.go.
+const failedShareDivisor = 32
+
 // share returns the quota divided by divisor, up to ceiling. If the quota is set below its
 // default, the default is used instead. If the leader has not derived a default yet, the
 // voters' memory is unknown and share returns ceiling.
@@ -26,7 +29,7 @@ func (l *limits) sessionsBytes() int { return l.share(8, 1<<30) }
 func (l *limits) eventsBytes() int {
 	return l.share(16, eventsBytesMax+settingEventsMax*state.EntryBytes)
 }
-func (l *limits) failedBytes() int { return l.share(32, 1<<30) }
+func (l *limits) failedBytes() int { return l.share(failedShareDivisor, 1<<30) }
 
 // usersBytes returns the size limit of the users section. Its minimum is enough for
 // access.UsersMax typical users.
@@ -79,7 +82,7 @@ type Holder struct {
 
 // Memory describes the machine's memory use and its per-call limits.
 type Memory struct {
-	Holders                 []Holder // the first holder is the data that counts against the quota
+	Holders                 []Holder // the first holder is what takes up the quota
 	CallBytes, MessageBytes int64    // the settings call_bytes and message_bytes
 }
 
@@ -88,11 +91,15 @@ func (m *Machine) Memory() Memory {
 	l, machine := m.limits, m.store.Section(sectionMachine)
 	count := func(field string) uint64 { return uint64(numberOf(machine, nil, field)) }
 	eventsEvicted := count("event_first") - min(count("event_first"), m.skippedByRestores())
+	var borrowed int64 // by the failed timers, from the quota
+	if !l.has(quirkFewFailedTimers) {
+		borrowed = max(m.failedSize()-int64(l.failedBytes()), 0)
+	}
 	return Memory{CallBytes: int64(l.callBytes), MessageBytes: int64(l.messageBytes), Holders: []Holder{
-		{"state", m.used(), l.quota(), 0},
+		{"state", m.used() + borrowed, l.quota(), 0},
 		{"sessions", m.sessionsSize(), int64(l.sessionsBytes()), count(sessionsEvicted)},
 		{"events", m.sizeOf(sectionEvents), int64(l.eventsBytes()), eventsEvicted},
-		{"failed_timers", m.sizeOf(sectionFailed), int64(l.failedBytes()), count("timers_evicted")},
+		{"failed_timers", m.failedSize() - borrowed, int64(l.failedBytes()), count(keyTimersEvicted)},
 		{"scripts", m.sizeOf(sectionScripts, sectionDeploys), scriptsBytesMax + previousBytesMax, 0},
 		{"users", m.sizeOf(sectionUsers), int64(l.usersBytes()), 0},
 	}}

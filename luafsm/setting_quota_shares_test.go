@@ -91,6 +91,7 @@ func TestEventsAreBoundedInBytes(t *testing.T) {
 
 func TestFailedTimersAreBoundedInBytes(t *testing.T) {
 	r := smallRig(t)
+	r.set(settingQuota, 1<<20) // leaves nothing to borrow
 	for range 20 {
 		r.call("flood", "later", 100_000)
 		r.apply(command.AppendTick(nil))

@@ -3,7 +3,6 @@ package luafsm
 import (
 	"strings"
 
-	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/luafsm/state"
 	lua "github.com/yuin/gopher-lua"
@@ -13,7 +12,8 @@ import (
 //
 //   - A timer is parked if its method is missing or its call was blocked (see timer_waits.go). It
 //     still counts as a timer, is never evicted, and is retried automatically.
-//   - Any other timer is marked as failed until an operator retries or discards it.
+//   - Any other timer is marked as failed until an operator retries or discards it, or it is
+//     evicted (see timer_eviction.go).
 //
 // A third section indexes all timers by object, so that dropping an object takes time
 // proportional to the number of its own timers.
@@ -24,7 +24,7 @@ const (
 )
 
 const (
-	failedTimersMax = 1000 // maximum number of failed timers that are kept or listed
+	failedTimersMax = 1000 // failed timers that are listed, and that are kept even with a small quota
 	failedTextMax   = 512  // maximum bytes of a stored error message, and of listed arguments
 )
 
@@ -39,8 +39,13 @@ func noteOwner(store *state.Store, lim *limits, object string, id int64, is lua.
 	if lim.has(quirkTimersLost) {
 		return
 	}
+	uncharged(store, func() { sure(store.Section(sectionTimerOwners).SetString(ownerKey(object, id), is)) })
+}
+
+// uncharged runs writes for which the running script is not charged.
+func uncharged(store *state.Store, write func()) {
 	slots, work, moves, bytes, overwritten := store.Slots, store.Work, store.Moves, store.Bytes, store.Overwritten
-	sure(store.Section(sectionTimerOwners).SetString(ownerKey(object, id), is))
+	write()
 	store.Slots, store.Work, store.Moves, store.Bytes, store.Overwritten = slots, work, moves, bytes, overwritten
 }
 
@@ -82,6 +87,9 @@ func removeTimer(store *state.Store, lim *limits, id int64) (t *state.Table, sec
 		if t, ok := state.TableOf(v); ok {
 			noteOwner(store, lim, textOf(t, nil, "object"), id, lua.LNil)
 			noteAlias(store, t, lua.LNil)
+			if section == sectionFailed {
+				noteFailed(store, lim, id, t, false)
+			}
 			if waits := textOf(t, nil, "waits"); waits != "" {
 				sure(store.Section(sectionTimerWaits).SetString(ownerKey(waits, id), lua.LNil))
 			}
@@ -123,17 +131,22 @@ func (m *Machine) keepFailed(id, due int64, t *state.Table, message, waits strin
 	if park {
 		section = m.store.Section(sectionParked)
 	}
+	few := m.limits.has(quirkFewFailedTimers)
 	// The section may have outgrown its limit under an earlier machine version. In that
 	// case, keep it from growing further, but do not evict the excess all at once.
 	most := max(m.sizeOf(sectionFailed), int64(m.limits.failedBytes()))
 	m.begin()
-	if !park && section.Count(nil) >= failedTimersMax {
-		m.evictFailed()
+	if few && !park && section.Count(nil) >= failedTimersMax {
+		m.evictOldest()
 	}
 	sure(t.SetString("due", lua.LNumber(due)), t.SetString("failed", lua.LNumber(m.clock)), t.SetString("error", lua.LString(clipError(message))),
 		section.Set(lua.LNumber(id), t))
 	noteOwner(m.store, m.limits, textOf(t, nil, "object"), id, lua.LTrue)
 	noteAlias(m.store, t, lua.LNumber(id))
+	if !park {
+		noteFailed(m.store, m.limits, id, t, true)
+		m.noExcess = false
+	}
 	if waits != "" {
 		sure(t.SetString("waits", lua.LString(waits)), m.store.Section(sectionTimerWaits).SetString(ownerKey(waits, id), lua.LTrue))
 	}
@@ -142,23 +155,13 @@ func (m *Machine) keepFailed(id, due int64, t *state.Table, message, waits strin
 		m.awaitRoom()
 	}
 	for range failedTimersMax {
-		if m.limits.has(quirkFixedBounds) || m.sizeOf(sectionFailed) <= most {
+		if !few || m.limits.has(quirkFixedBounds) || m.sizeOf(sectionFailed) <= most {
 			break
 		}
 		m.begin()
-		m.evictFailed()
+		m.evictOldest()
 		m.commit()
 	}
-}
-
-// evictFailed removes the oldest failed timer, within a transaction.
-func (m *Machine) evictFailed() {
-	eachTimer(m.store.Section(sectionFailed), nil, func(oldest int64, _ *state.Table) bool {
-		removeTimer(m.store, m.limits, oldest)
-		return false
-	})
-	machine := m.store.Section(sectionMachine)
-	sure(machine.SetString("timers_evicted", lua.LNumber(numberOf(machine, nil, "timers_evicted")+1)))
 }
 
 // rearm makes a failed or parked timer pending again. It keeps its due time, so timers fire
@@ -194,40 +197,6 @@ func (m *Machine) unpark(p *program, r *roots) (n int) {
 	return n
 }
 
-// resolveTimers retries or discards failed timers, and appends the number affected. The
-// last argument is the id of one timer, or 0 for all failed timers.
-func (m *Machine) resolveTimers(b []byte, action command.TimerAction, only int64) []byte {
-	n := 0
-	resolve := func(id int64, _ *state.Table) bool {
-		if n++; action == command.RetryTimers {
-			m.rearm(id)
-		} else {
-			removeTimer(m.store, m.limits, id)
-		}
-		return true
-	}
-	m.begin()
-	if m.current.ceiling = 0; action == command.RetryTimers && !m.limits.has(quirkRetryUnchecked) {
-		m.current.ceiling = m.ceiling()
-	}
-	for _, name := range []string{sectionFailed, sectionParked} {
-		section := m.store.Section(name)
-		if only == 0 {
-			eachTimer(section, nil, resolve)
-		} else if t, ok := state.TableOf(section.Get(nil, lua.LNumber(only))); ok {
-			resolve(only, t)
-		}
-	}
-	if only != 0 && n == 0 {
-		return m.refuse(b, command.CodeNotFound, "no failed timer %d", only)
-	}
-	if err := m.store.Commit(); err != nil {
-		return m.refuseFailure(b, err)
-	}
-	m.current.open = false
-	return codec.AppendInt(codec.AppendArrayLen(command.AppendOKHead(b, m.current.index), 1), int64(n))
-}
-
 // FailedTimers returns the number of failed and parked timers.
 func (m *Machine) FailedTimers() int {
 	return m.store.Section(sectionFailed).Count(nil) + m.store.Section(sectionParked).Count(nil)
@@ -235,7 +204,7 @@ func (m *Machine) FailedTimers() int {
 
 func (v *Version) timerList() command.TimerList {
 	l := command.TimerList{Pending: v.count(sectionTimers) / 2, Failed: v.count(sectionFailed) + v.count(sectionParked),
-		Evicted: uint64(numberOf(v.state.Section(sectionMachine), v.state, "timers_evicted"))}
+		Evicted: uint64(numberOf(v.state.Section(sectionMachine), v.state, keyTimersEvicted))}
 	for _, name := range []string{sectionFailed, sectionParked} {
 		eachTimer(v.state.Section(name), v.state, func(id int64, t *state.Table) bool {
 			if len(l.Timers) == failedTimersMax {

@@ -70,8 +70,8 @@ func TestFailedTimersAreKept(t *testing.T) {
 	r.expect("left", r.timerCounts(), "0 pending, 0 failed, 0 evicted")
 }
 
-func TestFailedTimersAreBounded(t *testing.T) {
-	r := newRig(t)
+func TestFailedTimersAreFewInVersion7(t *testing.T) {
+	r := rigAt(t, 7)
 	r.mustDeploy("jobs.lua", jobsScript)
 	r.call("jobs", "arm", "a", failedTimersMax+5)
 	r.fireAll()

@@ -145,6 +145,13 @@ groups:
         annotations:
           summary: "Failed timers: {{ $value }}"
           description: "syncsh timers lists them, and retries or discards them."
+      - alert: SyncshTimersEvicted
+        expr: delta((max by (job, namespace, cluster) (syncsh_memory_shed_total{holder="failed_timers"}))[1h:1m]) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Failed timers were evicted, and can't be retried
+          description: "The state is above three quarters of its quota. Retry or discard the rest with syncsh timers, or raise the quota."
       - alert: SyncshMigrationSlow
         expr: max by (job, namespace, cluster) (syncsh_migrations_running) > 0
         for: 1h

@@ -101,7 +101,7 @@ func DecodeFields(h Head, d *codec.Decoder) (Command, error) {
 	case SetUser:
 		c.Name, c.PublicKey, c.NodeKey = r.String(), r.Binary(), r.Binary()
 		c.Rights = codec.List(r, (*codec.Reader).String)
-	case Timers:
+	case Timers, TimersAfter:
 		c.Action = TimerAction(r.UintIn("action", uint64(RetryTimers), uint64(DiscardTimers)))
 		c.Timer = r.UintIn("timer", 0, timerIDMax)
 	}

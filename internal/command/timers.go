@@ -28,6 +28,20 @@ func AppendTimers(b []byte, action TimerAction, id uint64) []byte {
 	return codec.AppendUints(appendHead(b, lengths[Timers], Head{Kind: Timers}), uint64(action), id)
 }
 
+// PageText describes the action on the page of timers after the given id.
+func (a TimerAction) PageText(after uint64) string {
+	if after == 0 {
+		return a.Text(0)
+	}
+	return a.Text(0) + " after " + strconv.FormatUint(after, 10)
+}
+
+// AppendTimersAfter appends a command for the next page of failed timers. Its result has their number,
+// and the id after which to continue, or 0 at the end.
+func AppendTimersAfter(b []byte, action TimerAction, after uint64) []byte {
+	return codec.AppendUints(appendHead(b, lengths[TimersAfter], Head{Kind: TimersAfter}), uint64(action), after)
+}
+
 // AppendListTimers appends a query whose result has one value, a TimerList.
 func AppendListTimers(b []byte) []byte {
 	return codec.AppendUint(codec.AppendArrayLen(b, 1), uint64(ListTimers))

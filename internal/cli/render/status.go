@@ -86,6 +86,9 @@ func WriteStatus(w io.Writer, s *client.Status) {
 	if s.FailedTimers > 0 {
 		fmt.Fprintf(w, "%s: see 'syncsh timers'\n", tty.Count(s.FailedTimers, "failed timer"))
 	}
+	if s.TimersEvicted > 0 {
+		fmt.Fprintf(w, "evicted for lack of room: %s so far\n", tty.Count(int(s.TimersEvicted), "failed timer"))
+	}
 	if s.SessionsEvicted > 0 {
 		fmt.Fprintf(w, "evicted while in use: %s so far; see the setting sessions\n", tty.Count(int(s.SessionsEvicted), "session"))
 	}

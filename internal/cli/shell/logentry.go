@@ -84,6 +84,9 @@ func DecodeLogCommand(b []byte) (LogCommand, error) {
 	case command.Timers:
 		fields(lua.LNumber(c.Action), lua.LNumber(c.Timer))
 		l.Text = "timers " + c.Action.Text(c.Timer)
+	case command.TimersAfter:
+		fields(lua.LNumber(c.Action), lua.LNumber(0), lua.LNumber(c.Timer))
+		l.Text = "timers " + c.Action.PageText(c.Timer)
 	case command.SetUser: // omit the keys: anyone with the node key can impersonate a node
 		l.Args, l.Text = []any{c.Name, c.Rights}, fmt.Sprintf("user %s: %s", c.Name, strings.Join(c.Rights, " "))
 		switch {

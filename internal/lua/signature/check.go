@@ -12,7 +12,7 @@ import (
 // comments that resemble an annotation, if they leave a parameter or a field unchecked. The scripts
 // must define the functions.
 func Check(scripts []command.Script, functions []Method) []Fault {
-	c := &checker{resolver: newResolver(readProject(scripts))}
+	c := &checker{resolver: newResolver(readProject(PlainScripts(scripts)))}
 	byScript := map[string][]Method{}
 	for _, f := range functions {
 		byScript[f.Script] = append(byScript[f.Script], f)

@@ -133,6 +133,9 @@ func commandTarget(kind command.Kind, fields *codec.Reader) string {
 	if kind == command.Timers {
 		return command.TimerAction(fields.Uint()).Text(fields.Uint())
 	}
+	if kind == command.TimersAfter {
+		return command.TimerAction(fields.Uint()).PageText(fields.Uint())
+	}
 	if kind == command.Exec { // the source may contain data; 'syncsh log cat' shows it at the logged index
 		return fmt.Sprintf("%d bytes of Lua", len(fields.Bytes()))
 	}

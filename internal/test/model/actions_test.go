@@ -52,7 +52,12 @@ var actions = []action{
 	}},
 	{"repeat", 2, func(g *generator) []byte { return pick(g, g.sent[max(len(g.sent)-4, 0):]...) }},
 	{"tick", 40, func(*generator) []byte { return command.AppendTick(nil) }},
-	{"retry timers", 1, func(*generator) []byte { return command.AppendTimers(nil, command.RetryTimers, 0) }},
+	{"retry timers", 1, func(g *generator) []byte {
+		if g.m.Version() < command.TimersAfter.Since() {
+			return command.AppendTimers(nil, command.RetryTimers, 0)
+		}
+		return command.AppendTimersAfter(nil, command.RetryTimers, 0)
+	}},
 	{"discard timer", 3, func(g *generator) []byte {
 		return command.AppendTimers(nil, command.DiscardTimers, pick(g, append(failedTimers(g.m), 1)...))
 	}},

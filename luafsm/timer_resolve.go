@@ -1,0 +1,105 @@
+package luafsm
+
+import (
+	"slices"
+
+	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/luafsm/state"
+	lua "github.com/yuin/gopher-lua"
+)
+
+// These limits bound the time of one command.TimersAfter.
+const (
+	resolvePageTimers = 1000
+	resolvePageBytes  = 8 << 20 // of arguments
+)
+
+// resolveTimers retries or discards failed timers, and appends the number affected. The
+// last argument is the id of one timer, or 0 for all failed timers.
+func (m *Machine) resolveTimers(b []byte, action command.TimerAction, only int64) []byte {
+	var ids []int64
+	for _, name := range []string{sectionFailed, sectionParked} {
+		section := m.store.Section(name)
+		if only == 0 {
+			eachTimer(section, nil, func(id int64, _ *state.Table) bool {
+				ids = append(ids, id)
+				return true
+			})
+		} else if _, ok := state.TableOf(section.Get(nil, lua.LNumber(only))); ok {
+			ids = append(ids, only)
+		}
+	}
+	if only != 0 && len(ids) == 0 {
+		return m.refuse(b, command.CodeNotFound, "no failed timer %d", only)
+	}
+	if err := m.resolve(action, ids); err != nil {
+		return m.refuseFailure(b, err)
+	}
+	return codec.AppendInt(codec.AppendArrayLen(command.AppendOKHead(b, m.current.index), 1), int64(len(ids)))
+}
+
+// resolveTimersAfter retries or discards the next page of failed timers, in the order of their ids. It
+// appends their number and the id after which to continue, or 0 at the end. A retried timer keeps
+// its id, so a later page doesn't meet it if it has failed again.
+func (m *Machine) resolveTimersAfter(b []byte, action command.TimerAction, after int64) []byte {
+	ids, more := m.failedAfter(after)
+	if err := m.resolve(action, ids); err != nil {
+		return m.refuseFailure(b, err)
+	}
+	next := int64(0)
+	if more {
+		next = ids[len(ids)-1]
+	}
+	b = codec.AppendArrayLen(command.AppendOKHead(b, m.current.index), 2)
+	b = codec.AppendInt(b, int64(len(ids)))
+	return codec.AppendInt(b, next)
+}
+
+// failedAfter returns a page of the ids of failed and parked timers, and whether others follow.
+func (m *Machine) failedAfter(after int64) (ids []int64, more bool) {
+	argBytes := map[int64]int{}
+	for _, name := range []string{sectionFailed, sectionParked} {
+		timers := m.store.Section(name).Range(nil, lua.LNumber(after+1), false)
+		for range resolvePageTimers + 1 {
+			k, v, _ := timers.Next()
+			id, isNumber := k.(lua.LNumber)
+			t, isTimer := state.TableOf(v)
+			if !isNumber || !isTimer {
+				break
+			}
+			ids = append(ids, int64(id))
+			argBytes[int64(id)] = len(textOf(t, nil, "args"))
+		}
+	}
+	slices.Sort(ids)
+	bytes := 0
+	for n, id := range ids {
+		if n == resolvePageTimers || bytes >= resolvePageBytes {
+			return ids[:n], true
+		}
+		bytes += argBytes[id]
+	}
+	return ids, false
+}
+
+// resolve retries or discards timers in one transaction.
+func (m *Machine) resolve(action command.TimerAction, ids []int64) error {
+	m.begin()
+	m.current.ceiling = 0
+	if action == command.RetryTimers && !m.limits.has(quirkRetryUnchecked) {
+		m.current.ceiling = m.ceiling()
+	}
+	for _, id := range ids {
+		if action == command.RetryTimers {
+			m.rearm(id)
+		} else {
+			removeTimer(m.store, m.limits, id)
+		}
+	}
+	if err := m.store.Commit(); err != nil {
+		return err
+	}
+	m.current.open = false
+	return nil
+}
