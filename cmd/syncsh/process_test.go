@@ -144,7 +144,7 @@ func TestFailedTimerIsLogged(t *testing.T) {
 	if err := os.WriteFile(script, []byte(source), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	startProcess(t, "--log-level", "warn", script).AwaitLine(t, `level=WARN msg="timer failed" node=n1 object=bell method=ring err="bell.lua:3: cracked" times=1`)
+	startProcess(t, "--log-level", "warn", script).AwaitLine(t, `level=WARN msg="timer failed" node=n1 object=bell method=ring index=`)
 }
 
 // If the node's process is paused by a signal, a call must time out with an unknown outcome, and

@@ -31,8 +31,7 @@ func (n *Node) callFailed(f luafsm.Failure) {
 	if f.Clock != 0 && f.Clock < n.started.UnixMilli() {
 		return // replayed after a restart
 	}
-	at, _, _ := strings.Cut(f.Result.Traceback, ": in ")
-	line := n.repeats.failures.Count(f.Prototype+":"+f.Method+" "+at, loglimit.Every(failureWindow), time.Now())
+	line := n.repeats.failures.Count(f.Prototype+":"+f.Method+" "+failedAt(f), loglimit.Every(failureWindow), time.Now())
 	if !line.Write {
 		return
 	}
@@ -45,14 +44,25 @@ func (n *Node) callFailed(f luafsm.Failure) {
 	if f.Result.Code == command.CodeBudget {
 		level = slog.LevelWarn
 	}
-	n.log.Log(context.Background(), level, what, append(attrs, "index", f.Result.Index, "at", at, "err", clipAudit(redact(f.Result.Message, f.Args)), "times", line.Suppressed+1)...)
+	n.log.Log(context.Background(), level, what, append(attrs, failureAttrs(f, line.Suppressed+1)...)...)
 }
 
 // timerFailed logs an error in a timer's call, since there is no caller to receive it.
-func (n *Node) timerFailed(object, method, message string) {
-	if line := n.repeats.failures.Count(object+":"+method, loglimit.Every(failureWindow), time.Now()); line.Write {
-		n.log.Warn("timer failed", "object", object, "method", method, "err", message, "times", line.Suppressed+1)
+func (n *Node) timerFailed(f luafsm.Failure) {
+	if line := n.repeats.failures.Count(f.Object+":"+f.Method, loglimit.Every(failureWindow), time.Now()); line.Write {
+		n.log.Warn("timer failed", append([]any{"object", f.Object, "method", f.Method}, failureAttrs(f, line.Suppressed+1)...)...)
 	}
+}
+
+// failureAttrs returns the log attributes that locate an error, and its message without the arguments.
+func failureAttrs(f luafsm.Failure, times int) []any {
+	return []any{"index", f.Result.Index, "at", failedAt(f), "err", clipAudit(redact(f.Result.Message, f.Args)), "times", times}
+}
+
+// failedAt returns the source position of an error.
+func failedAt(f luafsm.Failure) string {
+	at, _, _ := strings.Cut(f.Result.Traceback, ": in ")
+	return at
 }
 
 // position matches the source position at the start of a script's error message.

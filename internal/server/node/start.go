@@ -218,7 +218,7 @@ func (n *Node) readBootstrap() (gossip.BootstrapState, error) {
 // instead, but only on the leader.
 func (n *Node) machineOptions() luafsm.Options {
 	if n.cfg.Print == nil {
-		return luafsm.Options{Print: n.print, TimerFailed: n.timerFailed, Failed: n.callFailed}
+		return luafsm.Options{Print: n.print, TimerFailure: n.timerFailed, Failed: n.callFailed}
 	}
 	return luafsm.Options{Failed: n.callFailed, Print: func(object, text string) {
 		if n.leads.Load() {

@@ -2,6 +2,7 @@ package node
 
 import (
 	"log/slog"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -21,9 +22,9 @@ func TestLogOfReplicatedCode(t *testing.T) {
 		cl := dial(t, nodes[0])
 		defer cl.Close()
 		deployNamed(t, cl, "bell.lua", `local Bell = object "bell"
-function Bell.replicated:start() for i = 1, 30 do after(0, "ring") end after(0, "fall") after(0, "done") end
+function Bell.replicated:start() for i = 1, 30 do after(0, "ring") end after(0, "fall", "ann@example.com") after(0, "done") end
 function Bell.replicated:ring() error("cracked") end
-function Bell.replicated:fall() error("fallen") end
+function Bell.replicated:fall(on) error("fallen on " .. on) end
 function Bell.replicated:done() print("all rung") end`)
 		if _, err := cl.Call(t.Context(), "bell", "start"); err != nil {
 			t.Fatal(err)
@@ -32,8 +33,9 @@ function Bell.replicated:done() print("all rung") end`)
 			awaitCondition(t, "what node "+strconv.Itoa(i+1)+" prints", func() bool {
 				return strings.Contains(logs[i].String(), `msg=print node=n`+strconv.Itoa(i+1)+` object=bell text="all rung"`)
 			})
-			for _, line := range []string{`method=ring err="bell.lua:3: cracked" times=1`, `method=fall err="bell.lua:4: fallen" times=1`} {
-				if n := strings.Count(logs[i].String(), `level=WARN msg="timer failed" node=n`+strconv.Itoa(i+1)+` object=bell `+line); n != 1 {
+			for _, line := range []string{`method=ring index=[1-9]\d* at=bell.lua:3 err=cracked times=1`, `method=fall index=[1-9]\d* at=bell.lua:4 err="fallen on \?" times=1`} {
+				pattern := regexp.MustCompile(`level=WARN msg="timer failed" node=n` + strconv.Itoa(i+1) + ` object=bell ` + line)
+				if n := len(pattern.FindAllString(logs[i].String(), -1)); n != 1 {
 					t.Errorf("node %d: %d times %s in\n%s", i+1, n, line, logs[i].String())
 				}
 			}
