@@ -42,7 +42,7 @@ one from a certificate authority instead.`,
 		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(_ *cobra.Command, names []string) error {
-			pair, err := certificate.SelfSigned(names, time.Now())
+			pair, err := certificate.Generate(names, time.Now())
 			if err != nil {
 				return usage("cert: %v", err)
 			}

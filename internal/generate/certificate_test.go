@@ -28,6 +28,10 @@ func TestClientsVerifyCertificates(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(dir, "tls.crt"), cert, 0o600); err != nil {
 		t.Fatal(err)
 	}
+	// OpenSSL itself skips a byte order mark, but only in the first line.
+	if err := os.WriteFile(filepath.Join(dir, "bom.crt"), append([]byte("# Zürich\n\ufeff"), cert...), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	connect := "SYNCSH_CONNECT=syncsh://shop:secret@" + node.Listener.Addr().String()
 	otherName := strings.Replace(connect, "127.0.0.1", "localhost", 1)
 	// Only the first attempt reaches the node, and so the last fails for another reason.
@@ -54,6 +58,7 @@ except ValueError as e:
 		want                   string
 	}{
 		{"argument", "python3", py(`ca_file="tls.crt"`), []string{connect}, `^served$`},
+		{"byte order mark", "python3", py(`ca_file="bom.crt"`), []string{connect}, `^served$`},
 		{"variable", "python3", py(""), []string{connect, "SYNCSH_CA_FILE=tls.crt"}, `^served$`},
 		{"variable of the process", "python3", py(""), []string{connect, "SSL_CERT_FILE=tls.crt"}, `^served$`},
 		{"argument before variable", "python3", py(`ca_file="missing.crt"`), []string{connect, "SYNCSH_CA_FILE=tls.crt"}, `^cannot read .*missing.crt`},

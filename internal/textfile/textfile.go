@@ -29,6 +29,15 @@ func Clean(text []byte) ([]byte, error) {
 	return bytes.TrimPrefix(text, []byte(bom)), nil
 }
 
+// CleanPEM is like Clean, for PEM files. These are often concatenated, so any block may follow a
+// byte order mark, and a parser would skip that block silently.
+func CleanPEM(text []byte) ([]byte, error) {
+	if err := sniff(text); err != nil {
+		return nil, err
+	}
+	return bytes.ReplaceAll(text, []byte(bom), nil), nil
+}
+
 // NewReader is like Clean, for a stream. To avoid stalling interactive input, it waits for
 // further bytes only if the first byte could begin a byte order mark or gzip header.
 func NewReader(r io.Reader) (*bufio.Reader, error) {

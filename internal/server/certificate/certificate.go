@@ -10,7 +10,6 @@ import (
 	"encoding/pem"
 	"fmt"
 	"log/slog"
-	"os"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -47,7 +46,7 @@ type Reloader struct {
 
 // Load reads the files for the first time. A fault is not an error.
 func Load(cfg Config) (*Reloader, error) {
-	loaded, err := tls.LoadX509KeyPair(cfg.File, cfg.KeyFile)
+	loaded, err := readPair(cfg.File, cfg.KeyFile)
 	if err != nil {
 		return nil, err
 	}
@@ -71,7 +70,7 @@ func (r *Reloader) Reload() {
 	if r == nil {
 		return
 	}
-	loaded, err := tls.LoadX509KeyPair(r.cfg.File, r.cfg.KeyFile)
+	loaded, err := readPair(r.cfg.File, r.cfg.KeyFile)
 	if err == nil {
 		err = checkKey(r.cfg.File, loaded.Leaf)
 	}
@@ -99,7 +98,7 @@ func (r *Reloader) judge(loaded *tls.Certificate) {
 // truncation returns a fault if the file has a broken PEM block, which crypto/tls skips silently.
 // It must have had one at the previous read too, or it may just be being replaced.
 func (r *Reloader) truncation() string {
-	text, _ := os.ReadFile(r.cfg.File) // if it has become unreadable, the next reload reports that
+	text, _ := readPEM(r.cfg.File) // if it has become unreadable, the next reload reports that
 	blocks := 0
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		blocks++

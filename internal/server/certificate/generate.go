@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"net"
 	"regexp"
+	"slices"
 	"time"
 )
 
@@ -30,15 +31,18 @@ var (
 	digitsAndDots = regexp.MustCompile(`^[0-9.]+$`)
 )
 
-// A Pair is a certificate and its private key, in PEM.
+// A Pair is a certificate, followed by that of its issuer, and its private key, in PEM.
 type Pair struct {
 	Certificate, Key []byte
 	Expires          time.Time
 }
 
-// SelfSigned generates a server's certificate for host names and IP addresses. It is not an
-// authority, so a client that trusts it trusts its key for no other names.
-func SelfSigned(names []string, now time.Time) (Pair, error) {
+// Generate creates a server's certificate for host names and IP addresses, with an issuer of its own
+// whose key is discarded. So a client that trusts both trusts no other certificate or name.
+//
+// A self-signed certificate would not do. LibreSSL and BoringSSL accept one only if its keyUsage allows
+// it to sign certificates, and LibreSSL 2.8 then lets its key sign for any name.
+func Generate(names []string, now time.Time) (Pair, error) {
 	template := &x509.Certificate{
 		// Clients look trusted certificates up by subject, and may trust several of ours.
 		Subject:               pkix.Name{CommonName: "syncsh " + rand.Text()},
@@ -57,7 +61,7 @@ func SelfSigned(names []string, now time.Time) (Pair, error) {
 	if err != nil {
 		return Pair{}, err
 	}
-	certDER, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
+	chain, err := issue(template, &key.PublicKey)
 	if err != nil {
 		return Pair{}, err
 	}
@@ -66,10 +70,44 @@ func SelfSigned(names []string, now time.Time) (Pair, error) {
 		return Pair{}, err
 	}
 	return Pair{
-		Certificate: pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certDER}),
+		Certificate: chain,
 		Key:         pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: keyDER}),
 		Expires:     template.NotAfter,
 	}, nil
+}
+
+// issue signs a certificate with a new issuer, and returns both in PEM.
+func issue(leaf *x509.Certificate, key *ecdsa.PublicKey) ([]byte, error) {
+	issuerKey, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return nil, err
+	}
+	template := &x509.Certificate{
+		Subject:               pkix.Name{CommonName: leaf.Subject.CommonName + " issuer"},
+		NotBefore:             leaf.NotBefore,
+		NotAfter:              leaf.NotAfter,
+		KeyUsage:              x509.KeyUsageCertSign,
+		BasicConstraintsValid: true,
+		IsCA:                  true,
+		MaxPathLenZero:        true,
+	}
+	issuerDER, err := x509.CreateCertificate(rand.Reader, template, template, issuerKey.Public(), issuerKey)
+	if err != nil {
+		return nil, err
+	}
+	// Only the parsed issuer has its key identifier, which strict clients require in the leaf.
+	issuer, err := x509.ParseCertificate(issuerDER)
+	if err != nil {
+		return nil, err
+	}
+	leafDER, err := x509.CreateCertificate(rand.Reader, leaf, issuer, key, issuerKey)
+	if err != nil {
+		return nil, err
+	}
+	return slices.Concat(
+		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: leafDER}),
+		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: issuerDER}),
+	), nil
 }
 
 func addName(c *x509.Certificate, name string) error {
