@@ -62,7 +62,6 @@ func (p *readRecorder) take() string {
 // quorum, only those modes are served that don't need one.
 func TestClientsReadModes(t *testing.T) {
 	needClients(t)
-	t.Parallel()
 	c := newCluster(t, 3)
 	c.startAll()
 	c.awaitHealthy(3)
