@@ -23,6 +23,10 @@ type column struct {
 	isList bool // those include positions in a list
 
 	before, after, replayed cells
+
+	// replayed omits what the replay has inherited from its start, and final does not. origin and start
+	// hold that older data, before and after the replay's own migration.
+	final, origin, start cells
 }
 
 // cells are a column's values in one state.
@@ -129,6 +133,8 @@ func (s *sheet) column(to step) *column {
 		return c
 	}
 	c := &column{object: to.from.object, path: to.from.path, parent: to.from, isKeys: to.toKeys, before: cells{}, after: cells{}, replayed: cells{}}
+	c.origin = cells{}
+	c.start = cells{}
 	switch {
 	case to.field != "":
 		c.path += "." + to.field

@@ -34,9 +34,9 @@ func (s *migrated) follows(m *luafsm.Machine) bool {
 	return slices.ContainsFunc(luafsm.Migrated(v, s.before), func(name string) bool { return s.raised[name] })
 }
 
-// deployedVersions returns the scripts that the given ones replace.
-func (s *migrated) deployedVersions(scripts []command.Script) []command.Script {
-	return slices.DeleteFunc(slices.Clone(s.deployed), func(old command.Script) bool {
+// replacedBy returns those of the deployed scripts that the given ones replace.
+func replacedBy(deployed, scripts []command.Script) []command.Script {
+	return slices.DeleteFunc(slices.Clone(deployed), func(old command.Script) bool {
 		return !slices.ContainsFunc(scripts, func(s command.Script) bool { return s.Name == old.Name })
 	})
 }
@@ -57,7 +57,8 @@ func (p *Past) misled(ctx context.Context, t *tally, scripts []command.Script, f
 	}
 	p.expect(t.To - t.From)
 	control := newTally(&Rehearsal{From: t.From, To: t.To, Migrates: true, Deployed: t.Deployed}, m, t.outdated.final)
-	replayed, err := p.beside(ctx, control, final.deployedVersions(scripts), final)
+	control.declared = t.declared
+	replayed, err := p.beside(ctx, control, replacedBy(final.deployed, scripts), final)
 	if err != nil || replayed.machine == nil {
 		return true, err
 	}

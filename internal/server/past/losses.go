@@ -41,15 +41,24 @@ func (s *migrated) judge(g *Migration, r replay, reference *luafsm.Version) {
 	losses := map[string]Loss{}
 	if len(g.Differences) > 0 {
 		sheet.walk(reference, objects, func(c *column, at row, v lua.LValue) { c.replayed[at] = v })
-		sheet.walk(r.start, unwitnessed, func(c *column, at row, v lua.LValue) {
-			if c.replayed[at] == v { // the same migrate wrote it
-				delete(c.replayed, at)
+		sheet.walk(r.origin, unwitnessed, func(c *column, at row, v lua.LValue) { c.origin[at] = v })
+		sheet.walk(r.start, unwitnessed, func(c *column, at row, v lua.LValue) { c.start[at] = v })
+		for _, c := range sheet.columns {
+			c.final = c.replayed
+			if len(c.start) > 0 { // the same migrate wrote those
+				c.replayed = maps.Clone(c.final)
+				maps.DeleteFunc(c.replayed, func(at row, v lua.LValue) bool { return c.start[at] == v })
 			}
-		})
+		}
 		w := newWitness(sheet)
 		for _, c := range sheet.columns {
 			lost, source := w.contradiction(c)
 			addLosses(losses, c, sheet.countByObject(source, lost), true)
+		}
+		for _, c := range sheet.columns {
+			if w.mayBeOptional(c, r.ranChunks) {
+				addLosses(losses, c, sheet.countByObject(c, w.lostInOptional(c)), true)
+			}
 		}
 	}
 
@@ -73,10 +82,12 @@ func (s *migrated) judge(g *Migration, r replay, reference *luafsm.Version) {
 		}
 	}
 
+	g.values = map[string]int{}
 	for _, name := range objects {
+		g.values[name] = s.after.CountValues(name)
 		if l, loses := losses[name]; loses {
 			l.Before = s.before.CountValues(name)
-			l.After = s.after.CountValues(name)
+			l.After = g.values[name]
 			l.Replayed = reference.CountValues(name)
 			g.Losses = append(g.Losses, l)
 		} else if changed[name] {

@@ -5,20 +5,26 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/raft"
 )
 
 // findPaths runs the example of a difference with both the old and the new scripts, and
 // records where the resulting states differ.
-func (p *Past) findPaths(ctx context.Context, scripts []command.Script, d *Difference) error {
+func (p *Past) findPaths(ctx context.Context, t *tally, d *Difference) error {
 	was, err := p.At(ctx, d.Index)
 	if err != nil {
 		return err
 	}
 	is, err := p.At(ctx, d.Index-1)
 	if err != nil {
+		return err
+	}
+	scripts := t.outdated.replaced
+	if d.scripts != nil {
+		scripts = d.scripts
+	}
+	if scripts, err = t.withRetired(ctx, is, scripts); err != nil {
 		return err
 	}
 	undeployed := is.Publish()

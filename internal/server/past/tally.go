@@ -11,6 +11,7 @@ import (
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/luafsm"
+	"github.com/syncsh/syncsh/raft"
 )
 
 // A tally compares the two outcomes of each call of a rehearsal, and counts them.
@@ -19,8 +20,13 @@ type tally struct {
 	machine  *luafsm.Machine // replays the original calls
 	methods  map[string]*Method
 	skipped  map[string]skipReason // the methods with an untried call, by definition:method
+	untried  indexSet              // the commands that Untried counts
+	only     indexSet              // see period
+	all      []command.Script      // the given scripts
+	reported []command.Script      // those of them that the report is about
 	edited   map[string]bool       // see editedScripts
-	latest   sample                // of the compared calls if Migrates is set, and otherwise for retrySkipped
+	declared map[string]string     // the declarations at the end, before or after the deploy
+	latest   sample                // of the compared calls, if Migrates is set
 	earlier  earlier
 	outdated outdatedCounter
 }
@@ -28,7 +34,7 @@ type tally struct {
 // newTally returns a tally for the calls that m is about to replay. final is the setup after them.
 func newTally(r *Rehearsal, m *luafsm.Machine, final luafsm.Setup) *tally {
 	return &tally{
-		Rehearsal: r, machine: m, methods: map[string]*Method{}, skipped: map[string]skipReason{}, latest: sample{},
+		Rehearsal: r, machine: m, methods: map[string]*Method{}, skipped: map[string]skipReason{}, latest: sample{}, untried: indexSet{},
 		outdated: outdatedCounter{Outdated: &r.Outdated, final: final},
 	}
 }
@@ -46,6 +52,7 @@ func (t *tally) compare(index uint64, cmd []byte, now *luafsm.Outcome, was luafs
 	c, _ := command.Decode(cmd)
 	switch {
 	case was.NotRun: // it would match with any scripts
+	case t.only != nil && !t.only.has(index):
 	case c.Kind == command.Tick && !fired(was) && (now == nil || !fired(*now) && (t.Migrates || now.State == was.State)):
 	case c.Kind == command.Create && (now == nil || decode(now.Result).Code == decode(was.Result).Code): // a new init may set other fields
 		if now != nil && !t.Migrates && now.State != was.State {
@@ -56,12 +63,9 @@ func (t *tally) compare(index uint64, cmd []byte, now *luafsm.Outcome, was luafs
 		if t.Migrates && (t.earlier.current || index <= uint64(t.earlier.skipTo)) || !t.Migrates && !t.machine.Fits() {
 			reason = predates
 		}
-		t.skip(c, reason)
-		if now == nil && !t.Migrates && len(t.outdated.replaced) > 1 && t.callsEdited(c) {
-			t.latest.add(&Method{Name: c.Object + ":" + c.Method, definition: t.definition(c.Object)}, c, index, was, was)
-		}
+		t.skip(index, c, reason)
 	case t.irrelevant(c, *now, was):
-		t.skip(c, predates)
+		t.skip(index, c, predates)
 	default:
 		method := methodOf(t.methods, c)
 		if c.Kind == command.Call && method.definition == "" {
@@ -78,7 +82,8 @@ func (t *tally) compare(index uint64, cmd []byte, now *luafsm.Outcome, was luafs
 }
 
 // skip counts a command that was not tried.
-func (t *tally) skip(c command.Command, reason skipReason) {
+func (t *tally) skip(index uint64, c command.Command, reason skipReason) {
+	t.untried.add(index)
 	t.Untried++
 	if c.Kind == command.Call {
 		name := t.definition(c.Object) + ":" + c.Method
@@ -174,15 +179,24 @@ func (m *Method) add(index uint64, clock int64, cmd []byte, now, was luafsm.Outc
 
 // record counts a call that differs, and keeps it as the example if it is the first of its group.
 func (m *Method) record(kind Kind, text string, index uint64, clock int64, cmd, now, was []byte) {
-	i := slices.IndexFunc(m.Differences, func(d *Difference) bool { return d.Kind == kind && d.Error == text })
-	if i < 0 {
-		i = len(m.Differences)
-		m.Differences = append(m.Differences, &Difference{
+	d := m.difference(kind, text)
+	if d == nil {
+		d = &Difference{
 			Kind: kind, Error: text, Index: index, Clock: clock,
 			Command: bytes.Clone(cmd), Was: bytes.Clone(was), Is: bytes.Clone(now),
-		})
+		}
+		m.Differences = append(m.Differences, d)
 	}
-	m.Differences[i].Calls++
+	d.Calls++
+	d.latest = keepLatest(d.latest, sampled{m, raft.Index(index), luafsm.Outcome{Result: bytes.Clone(was)}})
+}
+
+// difference returns the group of calls that differ in the given way, or nil.
+func (m *Method) difference(kind Kind, text string) *Difference {
+	if i := slices.IndexFunc(m.Differences, func(d *Difference) bool { return d.Kind == kind && d.Error == text }); i >= 0 {
+		return m.Differences[i]
+	}
+	return nil
 }
 
 // differ compares two results, ignoring script line numbers in errors. The returned text is
