@@ -177,7 +177,7 @@ func (c *faultCluster) corruptInTurn(file string, check func() error) {
 // listing the directory, so it will also cover new kinds of file.
 func TestPlantedFaultsVerify(t *testing.T) {
 	t.Parallel()
-	c := newFaultCluster(t, 1, node.Config{Durability: "async", History: persist.History{Age: time.Hour}, Memory: 64 << 20})
+	c := newFaultCluster(t, 1, node.Config{Durability: "async", History: persist.History{Bytes: 1 << 30}, Memory: 64 << 20})
 	// Write enough data to fill the first log segment.
 	for range 3 {
 		c.setKV(400 << 10)

@@ -84,7 +84,7 @@ func startErasing(t *testing.T, configure func(i int, cfg *node.Config)) *erasin
 	e.Cluster = cluster.Start(t, 3, func(i int, cfg *node.Config) {
 		cfg.Data, cfg.FS = t.TempDir(), datedFS{persist.OSFS()}
 		cfg.History.Age = historyAge
-		cfg.SetSegmentBytes(8 << 10)
+		cfg.SetSegmentBytes(128 << 10) // an idle cluster never fills one
 		if configure != nil {
 			configure(i, cfg)
 		}
@@ -224,7 +224,7 @@ func (e *erasing) keepCalling(every time.Duration) (stop func()) {
 				return
 			case <-time.After(every):
 			}
-			if _, err := cl.Call(e.t.Context(), "people", "set", "other", strings.Repeat("x", 1200)); err != nil {
+			if _, err := cl.Call(e.t.Context(), "people", "set", "other", strings.Repeat("x", 10<<10)); err != nil {
 				e.t.Error(err)
 			}
 		}
@@ -363,18 +363,25 @@ func TestErasingAsTheManualSays(t *testing.T) {
 		e.call("remind", 0.1, "failed@example.com")
 		run(`queue:put("dead@example.com")`)
 		run(`queue:configure{tries = 1} queue:fail(queue:reserve().receipt)`)
-		for range 100 { // one entry removes fewer sessions
+		for range 200 { // more sessions than the entries of a few periods remove
 			e.call("set", "other", "")
 		}
 		e.call("set", "a", "result@example.com")
 		live := e.Dial(client.Config{})
 		_, err := live.Call(ctx, "people", "pop", "a")
 		e.must(err)
+		e.call("set", "b", "displaced@example.com")
+		busy := e.Dial(client.Config{})
+		for range 3 {
+			_, err := busy.Call(ctx, "people", "pop", "b")
+			e.must(err)
+		}
 		copies := []string{"event@example.com", "pending@example.com", "failed@example.com", "dead@example.com", "result@example.com"}
 		time.Sleep(erasedWithin)
 		for _, text := range copies {
 			e.wantOnDisks(text, true)
 		}
+		e.wantOnDisks("displaced@example.com", false)
 
 		e.must(cl.SetSetting(ctx, "events", 0))
 		e.must(cl.SetSetting(ctx, "events", 1000))
