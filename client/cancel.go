@@ -9,27 +9,43 @@ import (
 )
 
 // cancelEvery is how often the client checks its pending queries for a cancelled context. A
-// node ignores the cancellation of a query that is queued or has just begun, so the client
-// must repeat the cancellation.
+// node ignores the cancellation of a query that waits for the log or has just begun, so the
+// client must repeat the cancellation.
 const cancelEvery = 250 * time.Millisecond
 
-// DoContext is like Do, but the node aborts a long query when ctx is done. The done
-// callback is still called.
+// DoContext is like Do, but a query that is waiting or long is aborted when ctx is done. The
+// done callback is still called.
 func (c *Client) DoContext(ctx context.Context, op Op, mode Mode, timeout time.Duration, payload []byte, done func(Result, error)) {
 	c.do(request{op: op, mode: mode, payload: payload, done: done, left: ctx.Done()}, timeout)
 }
 
 func (r *request) cancellable() bool { return r.left != nil && r.op == wire.OpQuery }
 
+// cancelled reports whether r is a query whose context is done.
+func (r *request) cancelled() bool {
+	select {
+	case <-r.left:
+		return r.cancellable()
+	default:
+		return false
+	}
+}
+
+// dropIfCancelled ends a query that was cancelled while it waited in the client, and reports whether
+// it did. The caller holds c.mu.
+func (c *Client) dropIfCancelled(r *request) bool {
+	if !r.cancelled() {
+		return false
+	}
+	c.fail(r, errorf(CodeTimeout, "the query was cancelled"))
+	return true
+}
+
 // cancelIfLeft asks the node to abort the query in a slot if the query's context is done.
 func (k *conn) cancelIfLeft(slot int) {
-	select {
-	case <-k.slots[slot].left:
-		if k.node.Version >= 5 {
-			k.slots[slot].aborted = true
-			k.c.start(k, request{op: wire.OpQuery, mode: Stale, payload: command.AppendCancel(nil, uint64(slot)), done: func(Result, error) {}}, k.c.cfg.Timeout)
-		}
-	default:
+	if r := k.slots[slot]; r.cancelled() && k.node.Version >= 5 {
+		r.aborted = true
+		k.c.start(k, request{op: wire.OpQuery, mode: Stale, payload: command.AppendCancel(nil, uint64(slot)), done: func(Result, error) {}}, k.c.cfg.Timeout)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -107,6 +108,25 @@ func TestCancellationKeepsAHealthyNode(t *testing.T) {
 			if err := connectedTo(t, c, home); err != nil {
 				t.Fatalf("after request %d: %v", i, err)
 			}
+		}
+	})
+}
+
+// A query that is cancelled while the client has no connection is not sent on the next one.
+func TestCancelledQueryIsNotSentAfterAnOutage(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		data := t.TempDir()
+		nodes := cluster.Start(t, 1, func(_ int, cfg *node.Config) { cfg.Data = data })
+		c := patientClient(t, nodes, 0)
+		nodes.Nodes[0].Kill()
+		time.Sleep(time.Second)
+		payload, _ := client.EncodeQuery("kv", "get", "k")
+		ended := make(chan error, 1)
+		c.DoContext(cancelledAfter(t, time.Second), client.OpQuery, client.Stale, 0, payload, func(_ client.Result, err error) { ended <- err })
+		time.Sleep(2 * time.Second)
+		nodes.Restart(0)
+		if err := <-ended; !strings.Contains(fmt.Sprint(err), "the query was cancelled") {
+			t.Errorf("got %v, want a cancellation", err)
 		}
 	})
 }

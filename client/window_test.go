@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"time"
@@ -73,6 +74,24 @@ func TestLargeQueriesWaitInTheClient(t *testing.T) {
 		if err := receive(t, ended); err != nil {
 			t.Error(err)
 		}
+	}
+}
+
+// A query that is cancelled while it waits for the window is never sent.
+func TestCancelledQueryLeavesTheWindow(t *testing.T) {
+	c, held := dialHolding(t, 0)
+	payload, _ := EncodeQuery("o", "q", strings.Repeat("x", windowBytesMin))
+	c.Do(OpQuery, Linearizable, 0, payload, func(Result, error) {})
+	ctx, cancel := context.WithCancel(t.Context())
+	ended := make(chan error, 1)
+	c.DoContext(ctx, OpQuery, Linearizable, 0, payload, func(_ Result, err error) { ended <- err })
+	cancel()
+	receive(t, held).respond(t, okResult)
+	select {
+	case err := <-ended:
+		wantCode(t, err, CodeTimeout, "the query was cancelled")
+	case <-held:
+		t.Error("the query was sent")
 	}
 }
 

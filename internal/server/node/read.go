@@ -2,6 +2,7 @@ package node
 
 import (
 	"bytes"
+	"container/list"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -55,7 +56,8 @@ func newReaders(n *Node) *readers {
 	r.workers = min(runtime.GOMAXPROCS(0), max(int(n.budget.Queries/readerBytes), 2))
 	r.wake.L = &r.mu
 	r.long.turns = make(chan struct{}, max(r.workers/2, 1))
-	r.long.deferred = map[readSender][]read{}
+	r.long.deferred = map[readSender]*list.List{}
+	r.long.deferredByID = map[readID]*list.Element{}
 	return r
 }
 
@@ -72,12 +74,14 @@ func (r *readers) start() {
 	})
 }
 
-// admit reports whether the loop may accept a query; if not, it rejects the query. This
+// admit reports whether the loop may accept a query; if not, it has responded. This
 // bounds the memory used when clients send queries faster than the node can serve them.
 func (r *readers) admit(q *request) bool {
 	// A cancellation can't wait for its turn: by then, another user's query may have the same id.
 	if id, ok := command.DecodeCancel(q.req.Payload); ok {
-		r.long.cancel(q.from, id)
+		r.cancel(q.from, id)
+		q.from.Reply(q.req.ID, command.AppendOK(nil, 0, nil))
+		return false
 	}
 	size := len(q.req.Payload)
 	if waiting := r.bytes.Load(); waiting > 0 && waiting+int64(size) > int64(r.node.budget.Queue()) {
@@ -89,6 +93,27 @@ func (r *readers) admit(q *request) bool {
 	}
 	return true
 }
+
+// cancel ends a client's query if that is waiting in the pool, or has become a long query.
+func (r *readers) cancel(from replica.Replier, id uint64) {
+	r.drop(r.long.cancel(from, id))
+	r.mu.Lock()
+	cancelled := r.readTurns.cancel(from, id)
+	r.mu.Unlock()
+	r.drop(cancelled)
+}
+
+// drop responds to cancelled queries that have left their queue, and releases what they hold.
+func (r *readers) drop(cancelled []read) {
+	for i := range cancelled {
+		d := &cancelled[i]
+		d.version.Release()
+		r.ended(&d.query)
+		d.query.Ticket.To.Reply(d.query.Ticket.ID, errCancelled.Result())
+	}
+}
+
+var errCancelled = &command.Error{Code: command.CodeTimeout, Message: "the query was cancelled"}
 
 var readsBusy = command.AppendError(nil, 0, command.CodeOverloaded, "too many queries are waiting to run", "", nil)
 
@@ -157,7 +182,7 @@ func (r *readers) push(v *luafsm.Version, queries []replica.Query) {
 func (r *readers) take(turn []read) (*clientReads, []read) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for len(r.waiting) == 0 && !r.closed {
+	for !r.hasWaiting() && !r.closed {
 		r.wake.Wait()
 	}
 	if r.closed {
@@ -167,18 +192,19 @@ func (r *readers) take(turn []read) (*clientReads, []read) {
 }
 
 // put ends a client's turn, in which the given queries have run and returned userBytes to users that
-// it acts for.
+// it acts for. The caller must flush the responses.
 func (r *readers) put(c *clientReads, done []read, userBytes int) {
 	conn, _ := c.from.(*clientConn)
 	pauses := conn != nil && userBytes > 0 && conn.hasBacklog()
 	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.end(c, done)
+	cancelled := r.end(c, done)
 	if pauses {
 		r.node.group.Go(func() { r.pause(c, conn, time.Duration(userBytes)*pausePerByte) })
 	} else if r.requeue(c) {
 		r.wake.Signal()
 	}
+	r.mu.Unlock()
+	r.drop(cancelled)
 }
 
 // resume ends a client's pause.
