@@ -18,8 +18,8 @@ const (
 	factSecond = "the second" // changes when now() reaches a whole second
 )
 
-// runBytes is the memory overhead of a liveRun, with its entry in Live.runs.
-const runBytes = 256
+// runBytes is the memory overhead of a liveRun, with its entries in Live.runs and Live.queue.
+const runBytes = 448
 
 // Live keeps the results of queries up to date. It belongs to one goroutine, which need not
 // be the applier. That goroutine calls Advance, then Run any number of times, then Release.
@@ -57,7 +57,7 @@ type liveRun struct {
 	result        []byte // an encoded command.Result; nil before the first
 	reads         []*state.Dependency[liveRun]
 	class         runClass
-	queued        bool       // listed in Live.queue
+	place         runPlace   // in Live.queue
 	behind        bool       // the result may be out of date
 	index         raft.Index // if behind, the last index at which the result was right
 }
@@ -86,7 +86,9 @@ type Subscription struct {
 
 // NewLive returns a Live without subscriptions. It runs queries with q, which must not have
 // Yield set: a query gets the budget of a call, since a slow one delays the others.
-func NewLive(q *Querier) *Live { return &Live{querier: q, runs: map[runKey]*liveRun{}} }
+func NewLive(q *Querier) *Live {
+	return &Live{querier: q, runs: map[runKey]*liveRun{}, queue: runQueue{users: map[userClass]*userRuns{}}}
+}
 
 // Index returns the log index of the last Advance.
 func (l *Live) Index() raft.Index { return l.at.index }
@@ -122,9 +124,8 @@ func (l *Live) invalidate(r *liveRun, rightAt raft.Index) {
 	if !r.behind {
 		r.behind, r.index = true, rightAt
 	}
-	if !r.queued {
-		r.queued = true
-		l.queue.push(r)
+	if r.place.user == nil {
+		l.queue.push(r, r.subscriptions)
 	}
 }
 
@@ -137,7 +138,7 @@ func (l *Live) Release() {
 }
 
 // Subscribe starts a live query. args is an encoded array, and caller is the name that
-// caller() returns. Permissions are not checked.
+// caller() returns, and in whose turns the query runs. Permissions are not checked.
 func (l *Live) Subscribe(caller, object, method string, args []byte, to Subscriber) *Subscription {
 	query := append(codec.AppendString(codec.AppendString(nil, object), method), args...)
 	s := &Subscription{caller: caller, to: to}
@@ -149,15 +150,14 @@ func (l *Live) Subscribe(caller, object, method string, args []byte, to Subscrib
 func (l *Live) join(s *Subscription, key runKey) {
 	r := l.runs[key]
 	if r == nil {
-		r = &liveRun{key: key}
+		r = &liveRun{key: key, behind: true}
 		l.runs[key] = r
 		l.bytes += r.size()
-		l.invalidate(r, 0)
 	}
 	s.run, s.at, s.loaded = r, len(r.subscriptions), false
 	r.subscriptions = append(r.subscriptions, s)
 	if r.behind {
-		l.invalidate(r, r.index) // if the run has been delayed, repeat it so that s learns why
+		l.queue.push(r, r.subscriptions[s.at:]) // if the run has been delayed, repeat it so that s learns why
 		return
 	}
 	if res, _ := command.ParseResult(r.result); res.Index != uint64(l.at.index) { // s may have seen a later state
@@ -230,7 +230,7 @@ func (l *Live) Run() bool {
 		return false
 	}
 	r := l.queue.pop()
-	if r.queued = false; len(r.subscriptions) == 0 || !r.behind {
+	if r == nil || len(r.subscriptions) == 0 || !r.behind {
 		return true
 	}
 	defer l.reads.Reset()
