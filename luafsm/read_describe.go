@@ -1,6 +1,7 @@
 package luafsm
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 
@@ -83,7 +84,42 @@ func (q *Querier) catalog(v *Version, d *codec.Decoder, dst []byte) ([]byte, err
 	}
 	slices.Sort(names)
 	out.Description = q.describe(v, slices.Compact(names), out.Scripts)
+	if dst, err = q.growForDescription(dst, len(out.Objects), out.Size()); err != nil {
+		return dst, err
+	}
 	return command.AppendCatalogResult(command.AppendOKHead(dst, uint64(v.index)), out), nil
+}
+
+// describeAll executes a Describe query.
+func (q *Querier) describeAll(v *Version, dst []byte) ([]byte, error) {
+	d := q.describe(v, v.roots.names(), v.code.scripts)
+	dst, err := q.growForDescription(dst, len(d.Objects), d.Size())
+	if err != nil {
+		return dst, err
+	}
+	return command.AppendDescription(codec.AppendArrayLen(command.AppendOKHead(dst, uint64(v.index)), 1), d), nil
+}
+
+// descriptionBytesMax is the largest description that fits in a frame of the wire protocol.
+const descriptionBytesMax = 80<<20 - 1<<10
+
+// growForDescription makes room in dst for a description of the given size. One that repeats the
+// methods for each instance can be many times larger than the state, so it borrows whatever exceeds
+// the limit for other results.
+func (q *Querier) growForDescription(dst []byte, objects, size int) ([]byte, error) {
+	tooLarge := func(code command.Code, forWhat string) error {
+		const remedy = "it is shorter for a login that also has a permission for their prototypes"
+		return &failure{code, fmt.Sprintf("the description of %d objects takes %d MiB, which is too much for %s; %s", objects, size>>20, forWhat, remedy)}
+	}
+	switch excess := size - q.limits.messageBytes; {
+	case q.Lend == nil: // not a node's reader, so there is no budget and no frame
+	case size > descriptionBytesMax:
+		return dst, tooLarge(command.CodeBudget, "one response")
+	case excess > 0 && q.Lend(excess) != nil:
+		return dst, tooLarge(command.CodeOverloaded, "the node's free query memory")
+	}
+	const headBytesMax = 16
+	return slices.Grow(dst, headBytesMax+size), nil
 }
 
 // codeHash returns a non-zero hash of what determines the prototypes that a user sees: the

@@ -26,6 +26,7 @@ type Catalog struct {
 
 	mu    sync.Mutex
 	found map[string]*command.Object // overrides the description; a nil entry means no such object
+	alike map[string]*command.Object // by prototype, if the user doesn't see it: one of its instances
 }
 
 // QueryFunc executes a query.
@@ -33,22 +34,52 @@ type QueryFunc func(query []byte) (command.Result, error)
 
 // ReadCatalog reads a catalog that includes the named objects, if they exist.
 func ReadCatalog(query QueryFunc, names ...string) (*Catalog, error) {
-	return new(Catalog).read(query, names)
+	return readCatalog(query, 0, names)
 }
 
 // Update returns a catalog in which the scripts and the named object are up to date. It
 // returns c itself unless the scripts have changed.
 func (c *Catalog) Update(query QueryFunc, name string) (*Catalog, error) {
-	if c.Old {
-		return c.ReadAll(query)
+	next, about, err := c.Lookup(query, name)
+	if err != nil || next != c || c.Old {
+		return next, err
 	}
-	return c.read(query, []string{name})
+	if o, ok := about.Object(name); ok {
+		c.Remember(name, &o)
+	} else {
+		c.Remember(name, nil)
+	}
+	return c, nil
 }
 
-func (c *Catalog) read(query QueryFunc, names []string) (*Catalog, error) {
-	r, err := query(command.AppendCatalogQuery(nil, command.CatalogQuery{Code: c.Code, Others: listedMax, Names: names}))
+// Lookup is like Update, for a caller that has a cache of its own. It leaves c unchanged, and
+// returns a description that has the named object, if that exists.
+func (c *Catalog) Lookup(query QueryFunc, name string) (next *Catalog, about *command.Description, err error) {
+	if c.Old {
+		next, err = c.ReadAll(query)
+	} else {
+		next, err = readCatalog(query, c.Code, []string{name})
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	if next.Old || next.Code != c.Code {
+		return next, &next.Description, nil
+	}
+	if o, ok := next.Object(name); !ok || o.Script == "" || c.hasScript(o.Script) {
+		return c, &next.Description, nil
+	}
+	if next, err = c.extend(query, name); err != nil {
+		return nil, nil, err
+	}
+	return next, &next.Description, nil
+}
+
+// readCatalog reads a catalog. If its Code is the known one, it has only the named objects.
+func readCatalog(query QueryFunc, known uint64, names []string) (*Catalog, error) {
+	r, err := query(command.AppendCatalogQuery(nil, command.CatalogQuery{Code: known, Others: listedMax, Names: names}))
 	if command.Unsupported(err) {
-		return c.ReadAll(query)
+		return new(Catalog).ReadAll(query)
 	}
 	if err != nil {
 		return nil, err
@@ -57,31 +88,18 @@ func (c *Catalog) read(query QueryFunc, names []string) (*Catalog, error) {
 	if err != nil {
 		return nil, err
 	}
-	if got.Code != c.Code {
-		return &Catalog{CatalogResult: got, Index: r.Index}, nil
-	}
-	for _, name := range names {
-		switch o, ok := got.Object(name); {
-		case !ok:
-			c.Remember(name, nil)
-		case o.Script == "" || c.hasScript(o.Script):
-			c.Remember(name, &o)
-		default:
-			return c.extend(query, names)
-		}
-	}
-	return c, nil
+	return &Catalog{CatalogResult: got, Index: r.Index}, nil
 }
 
 func (c *Catalog) hasScript(name string) bool {
 	return slices.ContainsFunc(c.Scripts, func(s command.Script) bool { return s.Name == name })
 }
 
-// extend reads a new catalog that contains both c's scripts and the named objects' scripts.
+// extend reads a new catalog that contains both c's scripts and the named object's script.
 // Both must be requested, because a user with limited permissions receives only the scripts
 // of the objects in the response.
-func (c *Catalog) extend(query QueryFunc, names []string) (*Catalog, error) {
-	next, err := ReadCatalog(query, names...)
+func (c *Catalog) extend(query QueryFunc, name string) (*Catalog, error) {
+	next, err := ReadCatalog(query, name)
 	if err != nil || next.Code != c.Code {
 		return next, err
 	}
@@ -118,17 +136,32 @@ func (c *Catalog) Remember(name string, o *command.Object) {
 		delete(c.found, name)
 		return
 	}
-	if o != nil {
-		if p, ok := c.Description.Object(o.Prototype); ok && p.Doc == o.Doc { // share the prototype's copies to save memory
-			o.Methods, o.Doc = p.Methods, p.Doc
-		}
-	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if o != nil && o.Prototype != "" {
+		c.share(o)
+	}
 	if c.found == nil || len(c.found) >= rememberedMax {
 		c.found = map[string]*command.Object{}
 	}
 	c.found[name] = o
+}
+
+// share makes an instance use the same copy of its methods as its prototype, or else as the first
+// of its instances. The caller holds mu.
+func (c *Catalog) share(o *command.Object) {
+	like := c.alike[o.Prototype]
+	if prototype, ok := c.Description.Object(o.Prototype); ok {
+		like = &prototype
+	}
+	if like == nil {
+		if c.alike == nil {
+			c.alike = map[string]*command.Object{}
+		}
+		c.alike[o.Prototype] = o
+	} else if like.Doc == o.Doc {
+		o.Methods, o.Doc = like.Methods, like.Doc
+	}
 }
 
 // Object returns the cached object with the given name.

@@ -12,9 +12,14 @@ import (
 func FindObjectAs(user string, d *command.Description, name string) (command.Object, error) {
 	o, ok := d.Object(name)
 	if !ok {
-		return o, NotFound("no object '%s'%s%s", name, OrHiddenFrom(user), SuggestObject(name, d.ObjectNames()))
+		return o, NoObject(user, name, d.ObjectNames())
 	}
 	return o, nil
+}
+
+// NoObject returns the error of FindObjectAs. It may reorder the candidates.
+func NoObject(user, name string, candidates []string) error {
+	return NotFound("no object '%s'%s%s", name, OrHiddenFrom(user), SuggestObject(name, candidates))
 }
 
 // OrHiddenFrom returns the clause that must follow "no object" for a user, whose descriptions
@@ -38,15 +43,20 @@ func FindMethodAs(user string, d *command.Description, name, method string) (com
 		return command.Method{}, err
 	}
 	m, ok := o.Method(method)
-	if ok {
-		return m, nil
+	if !ok {
+		return m, NoMethod(o, method)
 	}
+	return m, nil
+}
+
+// NoMethod returns the error of FindMethod for an object that exists.
+func NoMethod(o command.Object, method string) error {
 	names := o.MethodNames()
 	hint := Suggest(method, names)
 	if hint == "" && len(names) > 0 {
 		hint = "; it has " + strings.Join(names, ", ")
 	}
-	return m, NotFound("no method '%s' in %s%s", method, name, hint)
+	return NotFound("no method '%s' in %s%s", method, o.Name, hint)
 }
 
 // NotFound returns an error with the code command.CodeNotFound.

@@ -58,18 +58,27 @@ func AppendCatalogResult(b []byte, c CatalogResult) []byte {
 	b = codec.AppendArrayLen(b, len(c.Objects))
 	prototypes := c.prototypes()
 	for _, o := range c.Objects {
-		if p, ok := prototypes[o.Prototype]; ok && p.Version == o.Version && p.Script == o.Script && p.Doc == o.Doc {
-			b = appendStrings(b, []string{o.Name, o.Prototype})
-		} else {
-			b = appendObject(b, o)
-		}
+		b = prototypes.appendObject(b, o)
 	}
 	return appendScripts(b, c.Scripts)
 }
 
-// prototypes returns the objects that define their own methods, by name.
-func (d *Description) prototypes() map[string]Object {
-	found := map[string]Object{}
+// Size returns the length of what AppendCatalogResult appends, or a few bytes more.
+func (c CatalogResult) Size() int { return encodedSize(c.Description, c.prototypes().appendObject) }
+
+// A prototypeSet holds objects that define their own methods, by name.
+type prototypeSet map[string]Object
+
+// appendObject appends an object, in the short form if the set allows that.
+func (set prototypeSet) appendObject(b []byte, o Object) []byte {
+	if p, ok := set[o.Prototype]; ok && p.Version == o.Version && p.Script == o.Script && p.Doc == o.Doc {
+		return appendStrings(b, []string{o.Name, o.Prototype})
+	}
+	return appendObject(b, o)
+}
+
+func (d *Description) prototypes() prototypeSet {
+	found := prototypeSet{}
 	for _, o := range d.Objects {
 		if o.Prototype == "" && o.Script != "" {
 			found[o.Name] = o
@@ -83,9 +92,10 @@ func DecodeCatalogResult(values []byte) (c CatalogResult, err error) {
 	r := codec.NewReader(values)
 	r.Array(4)
 	c.Code, c.Partial = r.Uint(), r.Bool()
+	objects := objectReader{}
 	c.Objects = codec.List(&r, func(r *codec.Reader) Object {
 		if ahead := *r; ahead.Len() != 2 {
-			return readObject(r)
+			return objects.read(r)
 		}
 		r.Array(2)
 		return Object{Name: r.String(), Prototype: r.String()}

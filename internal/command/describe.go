@@ -1,6 +1,7 @@
 package command
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"strings"
@@ -82,6 +83,25 @@ func (o *Object) MethodNames() []string {
 	return names
 }
 
+// Size returns the length of what AppendDescription appends, or a few bytes more.
+func (d Description) Size() int { return encodedSize(d, appendObject) }
+
+// encodedSize returns the size of a description with the given encoding of objects, without ever
+// holding more than one of them.
+func encodedSize(d Description, appendOne func([]byte, Object) []byte) int {
+	const headBytesMax, scriptHeadBytesMax = 32, 11
+	size := headBytesMax
+	var scratch []byte
+	for _, o := range d.Objects {
+		scratch = appendOne(scratch[:0], o)
+		size += len(scratch)
+	}
+	for _, s := range d.Scripts {
+		size += scriptHeadBytesMax + len(s.Name) + len(s.Source)
+	}
+	return size
+}
+
 func AppendDescription(b []byte, d Description) []byte {
 	b = codec.AppendArrayLen(b, 2)
 	b = codec.AppendArrayLen(b, len(d.Objects))
@@ -112,16 +132,37 @@ func appendObject(b []byte, o Object) []byte {
 func DecodeDescription(d *codec.Decoder) (Description, error) {
 	r := d.Reader()
 	r.Array(2)
-	out := Description{Objects: codec.List(r, readObject), Scripts: codec.List(r, readScript)}
+	out := Description{Objects: codec.List(r, objectReader{}.read), Scripts: codec.List(r, readScript)}
 	return out, r.Err()
 }
 
-func readObject(r *codec.Reader) Object {
+// An objectReader decodes the objects of one description. That repeats a prototype's methods for
+// each instance, unless it is a catalog that lists the prototype. The instances share one copy.
+type objectReader map[string]decodedInstance // the latest of each prototype
+
+type decodedInstance struct {
+	doc     string
+	methods []Method
+	encoded []byte // the methods
+}
+
+func (latest objectReader) read(r *codec.Reader) Object {
 	r.Array(6)
-	return Object{
-		Name: r.String(), Prototype: r.String(), Version: int(r.Int()), Script: r.String(), Doc: r.String(),
-		Methods: codec.List(r, readMethod),
+	o := Object{Name: r.String(), Prototype: r.String(), Version: int(r.Int()), Script: r.String(), Doc: r.String()}
+	if o.Prototype == "" {
+		o.Methods = codec.List(r, readMethod)
+		return o
 	}
+	ahead := *r
+	encoded := ahead.Raw()
+	if like, ok := latest[o.Prototype]; ok && like.doc == o.Doc && bytes.Equal(like.encoded, encoded) {
+		*r = ahead
+		o.Doc, o.Methods = like.doc, like.methods
+		return o
+	}
+	o.Methods = slices.Clip(codec.List(r, readMethod))
+	latest[o.Prototype] = decodedInstance{o.Doc, o.Methods, encoded}
+	return o
 }
 
 func readMethod(r *codec.Reader) Method {

@@ -12,17 +12,18 @@ import (
 // on them. docs/LIMITS.md lists both kinds of limit, and a test in package node checks
 // that their sum fits in memory.
 type Budget struct {
-	State       int64 // becomes the default quota if this node is the voter with the least memory
-	Connections int64 // buffers and goroutines of client connections
-	Requests    int64 // partially received requests, and HTTP bodies
-	Queues      int64 // requests that wait for the loop, the log or a reader
-	Log         int64 // log entries
-	Peers       int64 // messages from and to other members
-	Queries     int64 // allocations of running queries
-	Responses   int64 // responses that clients have not read
-	Versions    int64 // overwritten data that cursors, queries and snapshots still read
-	Watches     int64 // changes and events on their way to watchers
-	Snapshots   int64 // snapshot files, on a node without a data directory
+	State        int64 // becomes the default quota if this node is the voter with the least memory
+	Connections  int64 // buffers and goroutines of client connections
+	Requests     int64 // partially received requests, and HTTP bodies
+	Queues       int64 // requests that wait for the loop, the log or a reader
+	Log          int64 // log entries
+	Peers        int64 // messages from and to other members
+	Queries      int64 // allocations of running queries
+	Responses    int64 // responses that clients have not read
+	Versions     int64 // overwritten data that cursors, queries and snapshots still read
+	Watches      int64 // changes and events on their way to watchers
+	Descriptions int64 // the HTTP server's cache of scripts and objects
+	Snapshots    int64 // snapshot files, on a node without a data directory
 }
 
 // assumedMemory is used for a node whose memory is unknown.
@@ -37,7 +38,8 @@ func NewBudget(memory int64, d Durability) Budget {
 		b.Snapshots, flexible = 27*percent, percent/2
 	}
 	b.Requests, b.Responses, b.Watches, b.Queries = 4*percent, 4*percent, 3*percent, 6*percent
-	b.Connections, b.Log, b.Versions, b.Queues, b.Peers = 10*flexible, 10*flexible, 5*flexible, 4*flexible, 3*flexible
+	b.Connections, b.Log, b.Versions, b.Queues, b.Peers = 10*flexible, 9*flexible, 5*flexible, 4*flexible, 3*flexible
+	b.Descriptions = flexible
 	return b
 }
 

@@ -22,6 +22,8 @@ const (
 	ownBytesMax = 256 << 20
 	// ownSubscriptionBytesMax is such a server's budget for subscriptions and visitors.
 	ownSubscriptionBytesMax = 1 << 30
+	// ownDescriptionBytesMax is its budget for cached descriptions.
+	ownDescriptionBytesMax = 64 << 20
 	// valueBytes is the approximate memory overhead of one parsed JSON value.
 	valueBytes = 64
 	// chunkBytes is the initial size of a body's buffer. This much is not charged to the

@@ -118,7 +118,7 @@ func (st *stream) bindFirst(ctx context.Context) error {
 		case q.invalid == nil:
 			return nil
 		case !fresh:
-		case st.spec.HasValue && d.object.Name != "":
+		case st.spec.HasValue && d.exists():
 			return nil
 		default:
 			return q.invalid
@@ -249,10 +249,10 @@ func (st *stream) reshape(res client.Result) bool {
 			continue
 		}
 		d := st.describeAt(res.Index)
-		if m, ok := d.object.Method(st.spec.Method); ok {
-			q.returns.fields, q.returns.types = d.signature(m).Returns, d.signatures.Types
+		if _, declared, err := d.method(st.spec.Method); err == nil {
+			q.returns.fields, q.returns.types = declared.Returns, d.types()
 		}
-		if !q.usesParams && d.object.Name != "" { // otherwise q.d stays the description that the arguments came from
+		if !q.usesParams && d.exists() { // otherwise q.d stays the description that the arguments came from
 			q.d = d
 		}
 		return d.confirmed.Load() >= res.Index

@@ -44,7 +44,7 @@ func (a *account) describeAt(ctx context.Context, request client.Mode, d *descri
 		if d.confirmed.Load() >= index {
 			break
 		}
-		if newer, err := a.describe(ctx, &options{mode: mode}, d.object.Name, true); err == nil {
+		if newer, err := a.describe(ctx, &options{mode: mode}, d.name, true); err == nil {
 			d = newer
 		}
 	}
@@ -76,8 +76,8 @@ func (a *account) reshape(ctx context.Context, j *job, res client.Result) {
 			continue
 		}
 		d := a.describeJobAt(ctx, j, res.Index)
-		if m, ok := d.object.Method(j.method); ok {
-			j.returns.fields, j.returns.types = d.signature(m).Returns, d.signatures.Types
+		if _, declared, err := d.method(j.method); err == nil {
+			j.returns.fields, j.returns.types = declared.Returns, d.types()
 		}
 		if d.confirmed.Load() < res.Index {
 			j.warn("the method's annotations could not be read; if a deploy has just changed them, an empty table may have the wrong form")

@@ -92,7 +92,7 @@ func TestReshapeAvoidsStaleReads(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, request := range []client.Mode{client.Linearizable, client.Stale} {
-		a := newAccount(nil, c)
+		a := OfClient(c, nil).users[""]
 		d, err := a.describe(t.Context(), &options{}, "counter", true)
 		if err != nil {
 			t.Fatal(err)

@@ -358,11 +358,16 @@ func TestSingleMethods(t *testing.T) {
 // bypasses the cache before it reports that an object does not exist.
 func TestCachedLookupHasNoCandidates(t *testing.T) {
 	s := newSite(t, node.Config{})
-	a, o := newAccount(nil, s.member), &options{}
+	server := OfClient(s.member, nil)
+	defer server.Close()
+	a, o := server.users[""], &options{}
 	for _, want := range []bool{true, false} {
 		d, err := a.describe(t.Context(), o, "countr", false)
-		if err != nil || (len(d.Objects) > 0) != want {
-			t.Errorf("%d candidates, %v", len(d.Objects), err)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if strings.Contains(d.notFound.Error(), "did you mean") != want {
+			t.Errorf("got %q, want a hint: %v", d.notFound, want)
 		}
 	}
 	s.expect(404, `/did you mean 'counter'`, "POST /v1/call/countr/inc", "")
