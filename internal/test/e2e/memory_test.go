@@ -115,7 +115,7 @@ type memoryStress struct {
 
 // holderLoads maps the name of each holder (a part of a node's memory budget) to a function that
 // tries to fill that holder with the given number of bytes. The holder "peers" has no function of
-// its own, because the function for "log" fills it too.
+// its own, because the function for "log" fills it too. "descriptions" has a phase instead.
 var holderLoads = map[string]func(s *memoryStress, bytes int64){
 	"sessions": func(s *memoryStress, bytes int64) {
 		const ringBytes = command.SessionWindow * 64
@@ -251,6 +251,7 @@ func TestMemory(t *testing.T) {
 	}
 	phase("live", func() { s.overloadLiveQueries(overloadFactor * s.limits["watches"]) })
 	phase("idle", func() { s.fillWithIdleClients() })
+	phase("descriptions", func() { s.overloadDescriptions() })
 	phase("fragmentation", func() {
 		restarted := s.follower()
 		restart := func(args []string) {
