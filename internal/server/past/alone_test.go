@@ -180,3 +180,44 @@ func TestDirectoryFailsWheneverAFileCrashesAlone(t *testing.T) {
 		t.Errorf("only %d of %d seeds had a crash", crashes, seeds)
 	}
 }
+
+// An edit changes what a callee returns. Since the calls, the caller has changed and an object was added,
+// so the directory skips them. It must still report the difference that the edited file has alone.
+func TestDirectoryReportsOtherResultOfCallee(t *testing.T) {
+	stock := func(result string) command.Script {
+		return command.Script{Name: "stock.lua", Source: `local S = object "stock" function S.replicated:take() return ` + result + ` end`}
+	}
+	shop := command.Script{Name: "shop.lua", Source: `local S = object "shop" function S.replicated:sell() return stock:take() end`}
+	audit := command.Script{Name: "audit.lua", Source: `local A = object "audit" function A.query:left() return stock.left end`}
+	fs := persist.NewMemFS()
+	w := newFakeNode(t, "n1", fs)
+	w.commit(command.AppendUpgrade(nil, luafsm.MachineVersion))
+	w.deploy(stock("1"), shop)
+	w.commit(call("shop", "sell"), call("shop", "sell"))
+	shop.Source += " -- edited"
+	last := w.deploy(shop, audit)
+	r, err := open(t, "n1", fs).Rehearse(t.Context(), []command.Script{stock("2"), shop, audit}, 0, last)
+	if err != nil || len(r.Methods) != 1 || r.Methods[0].difference(OtherResult, "") == nil || r.Calls() != 2 || r.Untried != 0 {
+		t.Errorf("got %+v, %v; want two calls with another result, and none skipped", r, err)
+	}
+}
+
+// A migration loses data. Another script can be deployed only after the calls that show this, which must
+// not hide the loss.
+func TestDirectoryReportsLossOfOneFile(t *testing.T) {
+	fs := persist.NewMemFS()
+	w := newFakeNode(t, "n1", fs)
+	w.commit(command.AppendUpgrade(nil, luafsm.MachineVersion))
+	w.deploy(usersForm{}.script(1, ""))
+	w.commit(call("users", "add", "u1"), call("users", "add", "u2"))
+	w.deploy(builtinScript(t, "counter"))
+	last := w.commit(call("counter", "inc"))
+	young := command.Script{Name: "young.lua", Source: `local Y = object "young" function Y:init() self.n = counter:get() end`}
+	r, err := open(t, "n1", fs).Rehearse(t.Context(), []command.Script{usersForm{}.script(2, "u.name = nil"), young}, 0, last)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if losses := r.Migration.Losses; len(losses) != 1 || !losses[0].Witnessed {
+		t.Errorf("got the losses %+v, want one that the replay witnesses", losses)
+	}
+}
