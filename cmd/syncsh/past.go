@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -153,9 +152,12 @@ func (p *asked) momentAndTime(text string) (index uint64, ms int64, err error) {
 		return index, 0, nil
 	}
 	now := time.Now()
-	at, ok := parseTime(text, now)
-	if !ok {
+	at, err := parseTime(text, now)
+	if errors.Is(err, errNoTime) {
 		return 0, 0, usage("invalid time %q: expected a log index, a timestamp (2026-12-17T07:34:50Z or '2026-12-17 07:34'), an age (10m) or now", text)
+	}
+	if err != nil {
+		return 0, 0, usage("%v", err)
 	}
 	if at.After(now.Add(time.Minute)) { // the leaders' clocks may be ahead of ours
 		return 0, 0, usage("%s is in the future; the current time is %s", text, now.Format("2006-01-02T15:04:05Z07:00"))
@@ -177,38 +179,6 @@ func (p *asked) now() (uint64, error) {
 	}
 	noteTorn(torn) // not a doubt, because a running node may be in the middle of the write
 	return last, nil
-}
-
-// parseTime parses a timestamp, or an age relative to now.
-func parseTime(text string, now time.Time) (time.Time, bool) {
-	if days, ok := strings.CutSuffix(text, "d"); ok {
-		n, err := strconv.ParseFloat(days, 64)
-		return now.Add(-time.Duration(n * 24 * float64(time.Hour))), err == nil && n >= 0 && n < math.MaxInt64/float64(24*time.Hour)
-	}
-	if ago, err := time.ParseDuration(text); err == nil {
-		return now.Add(-ago), ago >= 0
-	}
-	if t, err := time.Parse(time.RFC3339, text); err == nil {
-		return t, true
-	}
-	for _, layout := range []string{"2006-01-02T15:04:05", "2006-01-02 15:04:05", "2006-01-02T15:04", "2006-01-02T15:04Z07:00", "2006-01-02 15:04", "2006-01-02"} {
-		if t, err := time.ParseInLocation(layout, text, now.Location()); err == nil {
-			return t, true
-		}
-	}
-	for _, layout := range []string{"15:04:05", "15:04"} {
-		if t, err := time.ParseInLocation(layout, text, now.Location()); err == nil {
-			y, m, d := now.Date()
-			return time.Date(y, m, d, t.Hour(), t.Minute(), t.Second(), 0, now.Location()), true
-		}
-	}
-	return now, false
-}
-
-// isTime reports whether text, optionally quoted, is a timestamp or an age.
-func isTime(text string) bool {
-	_, ok := parseTime(strings.Trim(text, `'"`), time.Now())
-	return ok
 }
 
 func logTime(ms int64) string {
