@@ -42,10 +42,11 @@ host. Press Ctrl-C to stop.`,
 			if !node.Loopback(addr) {
 				return usage("--addr %s: must be a loopback address, such as 127.0.0.1:8080", addr)
 			}
-			given, _, err := readProject(files)
+			project, err := readProject(files)
 			if err != nil {
 				return err
 			}
+			given := project.SelfContained()
 			if len(given) == 0 {
 				given = play.Default()
 			}

@@ -129,6 +129,8 @@ func (r *reloader) reload(ctx context.Context, scripts []command.Script, saved m
 		return slices.Contains(r.deployed, s) || slices.Contains(d.Scripts, s)
 	})
 	if len(changed) > 0 {
+		files, _ := r.files() // run reports the error
+		changed = append(changed, command.Lacking(&d, deploy.Project{Files: files, Scripts: scripts}.BuiltInPrototypes())...)
 		stale := r.console.Session.RenewModules(ctx) // first, so that it is done when the deploy is announced
 		err = r.console.deploy(ctx, r.console.node, changed)
 		if stale != nil && err == nil {

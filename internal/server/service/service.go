@@ -42,6 +42,8 @@ type Config struct {
 	node.Config
 	// Scripts are deployed once the cluster is ready. The caller has checked them.
 	Scripts []client.Script
+	// Prototypes are built-in scripts that Scripts need. They are deployed only if the cluster lacks them.
+	Prototypes []client.Script
 	// Backups is the backup schedule. It is disabled if its Store is nil.
 	Backups backup.Schedule
 	// Advice receives the warnings about this Config and its Scripts, and those of Client. The

@@ -1,0 +1,78 @@
+package deploy
+
+import (
+	"errors"
+	"maps"
+	"path/filepath"
+	"regexp"
+	"slices"
+
+	"github.com/syncsh/syncsh/internal/api"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/lint"
+	"github.com/syncsh/syncsh/scripts"
+)
+
+// BuiltInPrototypes returns the built-in scripts that the project needs for its instances, as with
+// object("outbox", "queue"). They are for a cluster that lacks them, and never replace a deployed script.
+func (p Project) BuiltInPrototypes() (needed []command.Script) {
+	prototypes, defined, computed := map[string]bool{}, map[string]bool{}, false
+	for _, s := range p.Scripts {
+		words, _ := lint.WordsOf(s.Source) // the deploy reports a syntax error
+		maps.Copy(prototypes, words.Prototypes)
+		maps.Copy(defined, words.Objects)
+		maps.Copy(defined, words.Instances)
+		computed = computed || words.Computed
+	}
+	for _, name := range slices.Sorted(maps.Keys(prototypes)) {
+		s, builtIn := scripts.Get(name + ".lua")
+		if builtIn && !defined[name] && !slices.Contains(ScriptNames(p.Scripts), s.Name) && !p.hasOwn(name) {
+			needed = append(needed, s)
+		}
+	}
+	if len(needed) > 0 && computed { // a script may define the prototypes under computed names
+		if _, rejected := tryAlone(p.Scripts, raisedLimits); len(rejected) == 0 {
+			return nil
+		}
+	}
+	return needed
+}
+
+// SelfContained returns the scripts for a new cluster: the project's, and its BuiltInPrototypes.
+func (p Project) SelfContained() []command.Script {
+	return slices.Concat(p.Scripts, p.BuiltInPrototypes())
+}
+
+// hasOwn reports whether a script beside the project's files defines an object. The built-in one is
+// then not what they mean.
+func (p Project) hasOwn(object string) bool {
+	dirs := map[string]bool{}
+	for _, file := range p.Files {
+		if isRegular(file) {
+			dirs[filepath.Dir(file)] = true
+		}
+	}
+	for dir := range dirs {
+		beside, _ := luaFiles(dir)
+		for _, f := range beside {
+			if words, _ := lint.WordsOf(f.source); f.rank() == scriptRank && words.Objects[object] {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// missingPrototype matches the errors of the linter and the state machine about an instance.
+var missingPrototype = regexp.MustCompile(`(?m)object "?\w+"?: no script defines (?:methods of )?"?(\w+)"?$`)
+
+// ExplainMissingPrototype adds the command that deploys a built-in prototype to an error that says it is missing.
+func ExplainMissingPrototype(err error) {
+	failed, ok := errors.AsType[*command.Error](err)
+	if !ok {
+		return
+	}
+	failed.Message = missingPrototype.ReplaceAllStringFunc(failed.Message, func(text string) string {
+		return text + api.SuggestObject(missingPrototype.FindStringSubmatch(text)[1], nil)
+	})
+}
