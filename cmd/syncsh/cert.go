@@ -23,9 +23,9 @@ func newCert() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cert NAME...",
 		Short: "Generate a certificate for HTTP clients",
-		Long: `Writes a self-signed certificate to tls.crt and its private key to tls.key, in
-the current directory. An existing file is never overwritten. List every host
-name and IP address at which clients reach a node.
+		Long: `Writes a certificate to tls.crt and its private key to tls.key, in the current
+directory. An existing file is never overwritten. List every host name and IP
+address at which clients reach a node.
 
 A cluster with a key serves Python, TypeScript and other HTTP clients only over
 HTTPS. Give both files to every node, and only tls.crt to the clients:
@@ -35,8 +35,9 @@ HTTPS. Give both files to every node, and only tls.crt to the clients:
   Node.js   NODE_EXTRA_CA_CERTS=tls.crt
   curl      --cacert tls.crt
 
-The certificate is valid for ten years, and can't sign others. For browsers, get
-one from a certificate authority instead.`,
+The certificate is valid for ten years. tls.crt also contains its issuer, whose
+key is discarded, so a client that trusts the file trusts no other names. For
+browsers, get a certificate from a certificate authority instead.`,
 		Example: `  syncsh cert localhost 127.0.0.1
   syncsh cert 10.0.0.1 10.0.0.2 10.0.0.3 '*.db.example.com'`,
 		Args:              cobra.MinimumNArgs(1),
