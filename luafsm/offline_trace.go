@@ -174,11 +174,11 @@ func (t *Tracer) Refire(as *Effect) *Effect {
 	return t.finish(nil)
 }
 
-// WithoutQuota runs a function in which calls may exceed the quota.
+// WithoutQuota runs a function in which calls may exceed the quota, and evict no failed timer.
 func (t *Tracer) WithoutQuota(run func() *Effect) *Effect {
 	admit := t.m.store.Admit
-	defer func() { t.m.store.Admit = admit }()
-	t.m.store.Admit = nil
+	defer func() { t.m.store.Admit, t.m.rehearsal.keepsFailed = admit, false }()
+	t.m.store.Admit, t.m.rehearsal.keepsFailed = nil, true
 	return run()
 }
 
@@ -228,9 +228,9 @@ func (t *Tracer) RemoveTimer(id int64) {
 	t.m.commit()
 }
 
-// FailTimer makes an existing timer fail without running it, as it has on another machine: it is
-// parked, stored as failed or removed.
-func (t *Tracer) FailTimer(id int64, as *Tracer) {
+// MatchTimer gives an existing timer the status that it has on another machine: pending, parked, failed
+// or removed. It keeps its arguments.
+func (t *Tracer) MatchTimer(id int64, as *Tracer) {
 	set, _ := t.Timer(id)
 	record, _ := t.m.timerRecord(id)
 	copied := t.copyRecord(record)
@@ -269,6 +269,9 @@ func (t *Tracer) addTimer(id, due int64, record *state.Table, section string) {
 		sure(timers.SetString(key, record), timers.Set(lua.LNumber(id), lua.LString(key)))
 	} else {
 		sure(record.SetString("due", lua.LNumber(due)), timers.Set(lua.LNumber(id), record))
+	}
+	if section == sectionFailed {
+		noteFailed(m.store, m.limits, id, record, true)
 	}
 	noteOwner(m.store, m.limits, object, id, lua.LTrue)
 	noteAlias(m.store, record, lua.LNumber(id))

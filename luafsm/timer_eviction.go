@@ -123,6 +123,9 @@ func (m *Machine) oldestOfHeaviest() int64 {
 
 // evictFailed removes a failed timer and counts the loss, within a transaction.
 func (m *Machine) evictFailed(id int64) (found bool) {
+	if m.rehearsal != nil && m.rehearsal.keepsFailed {
+		return false
+	}
 	if m.store.Section(sectionFailed).Get(nil, lua.LNumber(id)) == lua.LNil {
 		return false
 	}

@@ -185,6 +185,19 @@ func TestTimers(t *testing.T) {
 			s.mustUndo(s.options(bad))
 			s.expect("bank.cents.ann", "2000")
 		}},
+		{"that failed are not evicted by the repaired state's size", func(s *scene) {
+			s.must(s.client.SetSetting(s.t.Context(), "state_bytes", 4e6))
+			s.exec(`bank.large = string.rep("x", 2.9e6)`)
+			bad := s.exec("bank.large = nil")
+			s.exec(`for n = 1, 1100 do bank:later("a", 0, "spend", "ann", 2000) end`)
+			time.Sleep(time.Minute)
+			s.call("bank:add", "ann", 1100*2000)
+			_, err := s.client.RetryTimers(s.t.Context(), 0)
+			s.must(err)
+			time.Sleep(time.Minute)
+			s.mustUndo(s.options(bad))
+			s.expect("bank.cents.ann", "1000")
+		}},
 		{"that failed stay failed, until they are retried", func(s *scene) {
 			s.call("bank:later", "a", 1, "spend", "ann", 5)
 			s.call("bank:later", "b", 1, "spend", "ann", 70)

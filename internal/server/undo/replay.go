@@ -167,9 +167,8 @@ func (r *Replay) followAdministration(s *step) error {
 		if s.Kind == command.DropAll {
 			cmd = command.AppendDropAll(nil, names)
 		}
-	case command.Timers: // it fails if it names a timer of the mistake
-		s.ideal = r.ideal.WithoutQuota(r.rerunning(s, cmd))
-		return r.settle(s)
+	case command.Timers:
+		return r.followResolution(s)
 	}
 	return r.mustRun(s, cmd)
 }

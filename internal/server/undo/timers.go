@@ -34,7 +34,7 @@ func (r *Replay) followTick(s *step) error {
 		if result := r.ideal.Try(refire); !parked && command.Succeeded(result) {
 			r.find(Failed, s, result, nil)
 		}
-		r.ideal.FailTimer(id, r.real)
+		r.ideal.MatchTimer(id, r.real)
 		return r.settle(s)
 	}
 	if changedNothing(s.real) {
@@ -49,6 +49,21 @@ func (r *Replay) followTick(s *step) error {
 		r.ideal.RemoveTimer(id) // in case it has failed
 		return effect
 	})
+}
+
+// followResolution follows an operator's command that has retried or discarded failed timers. Running it
+// again could select others, since it takes a page of them.
+func (r *Replay) followResolution(s *step) error {
+	for _, id := range r.ideal.TimerIDs() {
+		real, failed := r.real.Timer(id)
+		_, wouldHaveFailed := r.ideal.Timer(id)
+		known, differs := r.timers[id]
+		goneBefore := differs && known.real.ID == 0
+		if !goneBefore && (real.ID == 0 || failed != wouldHaveFailed) {
+			r.ideal.MatchTimer(id, r.real)
+		}
+	}
+	return r.settle(s)
 }
 
 // settleTimers compares the timers that a step has set, fired or cancelled on either machine.
