@@ -31,6 +31,19 @@ func (l LogCommand) Sender() string {
 	return strings.TrimPrefix(l.User+" as "+Format(lua.LString(l.As)), " ")
 }
 
+// Who returns the sender or, without one, whatever else identifies the command's origin.
+func (l LogCommand) Who() string {
+	switch {
+	case l.Sender() != "":
+		return l.Sender()
+	case l.Session != 0:
+		return fmt.Sprintf("session %016x", l.Session)
+	case l.Kind == "tick":
+		return "timer"
+	}
+	return "-"
+}
+
 // chunkTextMax limits the text of an exec command or a list of objects, which is shown on one line.
 const chunkTextMax = 400
 
@@ -56,6 +69,9 @@ func DecodeLogCommand(b []byte) (LogCommand, error) {
 		var args []lua.LValue
 		args, err = decodeValues(c.Args)
 		fields(append([]lua.LValue{lua.LString(c.Source)}, args...)...)
+		if undo, ok := c.Undo(); ok {
+			l.Text = "undo " + harmless(undo.Arguments())
+		}
 		if len(l.Text) > chunkTextMax {
 			l.Text = fmt.Sprintf("%s... (%d bytes; --json shows all)", clipText(l.Text, chunkTextMax), len(c.Source))
 		}
