@@ -1,0 +1,32 @@
+package command
+
+import (
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/syncsh/syncsh/internal/codec"
+)
+
+// An undo is recognized by its whole source, so that a replay never leaves out an operator's own code.
+func TestUndoIsRecognized(t *testing.T) {
+	want := Undo{Indexes: []uint64{7, 9}, Imports: []uint64{9}, Fix: 12, Keep: []string{"outbox"}}
+	args := AppendUndo(codec.AppendArrayLen(nil, 5), want)
+	source := UndoSource([]string{"shop", "acme_2"})
+	if got, ok := (&Command{Source: source, Args: args}).Undo(); !ok || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v and %v, expected %+v", got, ok, want)
+	}
+	if got := want.Arguments(); got != "7 9 --import --fix 12 --keep outbox" {
+		t.Errorf("the arguments are %q", got)
+	}
+	for _, other := range []Command{
+		{Source: source + " shop.n = 1", Args: args},
+		{Source: strings.Replace(source, "acme_2", "shop:sell()", 1), Args: args},
+		{Source: "-- syncsh undo\nshop.n = 1", Args: args},
+		{Source: source, Args: codec.AppendArrayLen(nil, 0)},
+	} {
+		if _, ok := other.Undo(); ok {
+			t.Errorf("%q with the arguments %x counts as an undo", other.Source, other.Args)
+		}
+	}
+}

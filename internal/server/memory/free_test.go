@@ -1,0 +1,40 @@
+package memory
+
+import (
+	"math"
+	"testing"
+	"testing/fstest"
+)
+
+func TestFreeOn(t *testing.T) {
+	const host = "MemTotal:  9000 kB\nMemAvailable:    4000 kB\n"
+	for _, c := range []struct {
+		name  string
+		files map[string]string
+		want  int64
+	}{
+		{"another system", nil, math.MaxInt64},
+		{"no limit", map[string]string{"proc/meminfo": host, "proc/self/cgroup": "0::/\n", "sys/fs/cgroup/memory.max": "max\n"}, 4000 << 10},
+		{"a limit above the process's group, whose cached files are free", map[string]string{
+			"proc/meminfo": host, "proc/self/cgroup": "0::/pod/node\n",
+			"sys/fs/cgroup/pod/node/memory.max": "max\n",
+			"sys/fs/cgroup/pod/memory.max":      "1000\n",
+			"sys/fs/cgroup/pod/memory.current":  "900\n",
+			"sys/fs/cgroup/pod/memory.stat":     "anon 600\ninactive_file 200\nactive_file 50\n",
+		}, 350},
+		{"version 1 in a container, which sees its group as the root", map[string]string{
+			"proc/meminfo": host, "proc/self/cgroup": "5:cpu:/other\n4:memory:/docker/abc\n",
+			"sys/fs/cgroup/memory/memory.limit_in_bytes": "1000\n",
+			"sys/fs/cgroup/memory/memory.usage_in_bytes": "900\n",
+			"sys/fs/cgroup/memory/memory.stat":           "inactive_file 1\ntotal_inactive_file 200\n",
+		}, 300},
+	} {
+		root := fstest.MapFS{}
+		for name, text := range c.files {
+			root[name] = &fstest.MapFile{Data: []byte(text)}
+		}
+		if got := freeOn(root); got != c.want {
+			t.Errorf("%s: got %d, expected %d", c.name, got, c.want)
+		}
+	}
+}
