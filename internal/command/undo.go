@@ -14,6 +14,8 @@ type Undo struct {
 	Imports []uint64 // those that stand for all rows of an import
 	Fix     uint64   // the deploy that has corrected those in Indexes, or 0
 	Keep    []string // the paths that stay as they are, in Lua notation
+
+	Objects []string // those that it changes; AppendUndo ignores them, since they are in the source
 }
 
 // The source of an undo is in the log, so any change to it must still recognize this one. Methods
@@ -64,6 +66,9 @@ func (c *Command) Undo() (u Undo, ok bool) {
 	objects, hasTail := strings.CutSuffix(objects, undoTail)
 	if !hasHead || !hasTail || strings.ContainsFunc(objects, isNotInList) {
 		return u, false
+	}
+	if objects != "" {
+		u.Objects = strings.Split(objects, ", ")
 	}
 	r := codec.NewReader(c.Args)
 	r.Array(5)

@@ -10,9 +10,9 @@ import (
 
 // An undo is recognized by its whole source, so that a replay never leaves out an operator's own code.
 func TestUndoIsRecognized(t *testing.T) {
-	want := Undo{Indexes: []uint64{7, 9}, Imports: []uint64{9}, Fix: 12, Keep: []string{"outbox"}}
+	want := Undo{Indexes: []uint64{7, 9}, Imports: []uint64{9}, Fix: 12, Keep: []string{"outbox"}, Objects: []string{"shop", "acme_2"}}
 	args := AppendUndo(codec.AppendArrayLen(nil, 5), want)
-	source := UndoSource([]string{"shop", "acme_2"})
+	source := UndoSource(want.Objects)
 	if got, ok := (&Command{Source: source, Args: args}).Undo(); !ok || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v and %v, expected %+v", got, ok, want)
 	}

@@ -50,8 +50,9 @@ const (
 // compare implements luafsm.Rehearsed.
 func (t *tally) compare(index uint64, cmd []byte, now *luafsm.Outcome, was luafsm.Outcome) {
 	c, _ := command.Decode(cmd)
+	_, isUndo := c.Undo()
 	switch {
-	case was.NotRun: // it would match with any scripts
+	case was.NotRun, isUndo: // it would match with any scripts
 	case t.only != nil && !t.only.has(index):
 	case c.Kind == command.Tick && !fired(was) && (now == nil || !fired(*now) && (t.Migrates || now.State == was.State)):
 	case c.Kind == command.Create && (now == nil || decode(now.Result).Code == decode(was.Result).Code): // a new init may set other fields
