@@ -97,16 +97,15 @@ func TestLeaderWithADeadDiskIsReplaced(t *testing.T) {
 				}
 				repair()
 				silentWithin := min(timeout, 500*time.Millisecond) + node.TickInterval
-				limit := silentWithin + 4*timeout // the first vote may be split
-				for ; time.Since(began) <= limit; time.Sleep(10 * time.Millisecond) {
+				for ; time.Since(began) <= serveWithin; time.Sleep(10 * time.Millisecond) {
 					if s, err := other.NodeStatus(t.Context()); err == nil && s.Leader != "" && s.Leader != b.Nodes[leader].Name() {
 						break
 					}
 				}
 				took := time.Since(began)
 				t.Log("replaced after", took)
-				if took > limit {
-					t.Errorf("there is no other leader after %v", limit)
+				if took > serveWithin {
+					t.Errorf("there is no other leader after %v", serveWithin)
 				}
 				if served := took - b.ledger.unserved(reads); served > silentWithin {
 					t.Errorf("the old leader served reads for %v, want at most %v", served, silentWithin)
