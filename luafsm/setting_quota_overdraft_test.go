@@ -106,6 +106,25 @@ func TestOverdraftIsBoundedAndOnlyForReservations(t *testing.T) {
 	}
 }
 
+// A job that returns to an empty queue wakes an idle worker, and sets a timer in case that one has
+// died. This needs no room, since the job's reservation ends in the same call.
+func TestReturningJobNeedsNoRoomToWakeWorkers(t *testing.T) {
+	for _, method := range []string{"release", "fail", "expire"} {
+		r := newQueueRig(t, 6, "queue", 1) // this version has no overdraft
+		r.call("queue", "reserve", 0.5)
+		for _, key := range []string{"a", "b", "c"} {
+			r.call("queue", "reserve_or_wait", key)
+		}
+		r.set("state_bytes", 1)
+		if method == "expire" {
+			r.fireAll()
+		} else {
+			r.expect(method, show(r.call("queue", method, 2)), "true")
+		}
+		r.expect(method+": ready jobs", show(r.query(command.AppendGet(nil, "queue", args("ready_count")))), "1")
+	}
+}
+
 // A queue that is stuck under machine version 6 drains after the upgrade, without a deploy.
 func TestOverdraftBeginsWithUpgrade(t *testing.T) {
 	r := newQueueRig(t, 6, "queue", 1)

@@ -61,7 +61,8 @@ var extraCalls = map[string]string{
 
 const extraQueueCalls = `queue:configure({tries = 1}) queue:put({1}) queue:peek() local job = queue:reserve(9) queue:extend(job.receipt) queue:fail(job.receipt)
 	queue:qsize() queue:dead_letters() queue:revive(1) local id = queue:revive(job.id) queue:forget(id) queue:full()
-	queue:configure({backoff = 0.5}) queue:put(1) queue:release(queue:reserve_once("k").receipt)`
+	queue:configure({backoff = 0.5}) queue:put(1) queue:release(queue:reserve_once("k").receipt)
+	queue:reserve_or_wait("a") queue:reserve_or_wait("b") queue:is_waiting("b") queue:stop_waiting("b") queue:dropped()`
 
 // The type annotations of the built-in objects are accurate. The test runs the Lua tests in spec/,
 // and checks the arguments and results of every method call against the method's annotations.

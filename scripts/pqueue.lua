@@ -25,7 +25,8 @@ local PQueue = object "pqueue"
 ---@field stop fun(self: pqueue.Worker)
 
 function PQueue:init()
-  self.options = {capacity = 10000, tries = 5, dead = 1000}
+  self.options = {capacity = 10000, tries = 5, dead = 10000}
+  self.dead_is_default = true                -- so it follows the capacity
   self.ready = {}                            -- key -> job that waits, the next one first
   self.ready_count = 0
   self.taken = {}                            -- receipt -> job that is handed out, with due and timer
@@ -103,6 +104,25 @@ function PQueue.replicated:reserve_once(key, seconds)
   return (jobs.reserve_once(self, key, seconds))
 end
 
+--- Like `reserve_once`, but if no job is ready, lists the worker as waiting. A new job takes
+--- one worker off the list, and emits `ready-for:KEY`. The list holds 1,000 keys of up to
+--- 54 bytes. The clients' workers use this.
+---@param key string
+---@param seconds? number
+---@return pqueue.Job? job
+---@return boolean waiting
+function PQueue.replicated:reserve_or_wait(key, seconds)
+  local job, waiting = jobs.reserve_or_wait(self, key, seconds)
+  return job, waiting
+end
+
+--- Ends the wait that `reserve_or_wait` began.
+---@param key string
+---@return nil
+function PQueue.replicated:stop_waiting(key)
+  jobs.stop_waiting(self, key)
+end
+
 --- Gives back a job that was not started, without using a try. Returns false if the
 --- receipt has expired.
 ---@param receipt integer
@@ -138,7 +158,7 @@ function PQueue.replicated:extend(receipt, seconds)
   return (jobs.extend(self, receipt, seconds))
 end
 
---- Takes back a job whose reservation has expired. Called by a timer.
+--- Takes back a job whose reservation has expired, or wakes more workers. Called by a timer.
 ---@param receipt integer
 ---@return nil
 function PQueue.replicated:expire(receipt)
@@ -189,6 +209,19 @@ function PQueue.query:qsize()
   return self.ready_count, self.count - self.ready_count, self.dead_count
 end
 
+--- Returns how many dead letters were dropped because of the limit `dead`. O(1).
+---@return integer count
+function PQueue.query:dropped()
+  return self.dropped_count or 0
+end
+
+--- Returns whether a worker is listed as waiting, and no job is ready.
+---@param key string
+---@return boolean
+function PQueue.query:is_waiting(key)
+  return (jobs.is_waiting(self, key))
+end
+
 --- Returns whether no job is ready. O(1).
 ---@return boolean
 function PQueue.query:empty()
@@ -203,7 +236,8 @@ end
 
 --- Waits up to `timeout` seconds (default: forever), without polling, and reserves a job
 --- for `seconds` (default 30). Returns it with the methods `job:ack()`, `job:fail(delay)`
---- and `job:extend(seconds)`; nil on timeout.
+--- and `job:extend(seconds)`; nil on timeout. A wait of less than 5 s writes nothing while
+--- the queue is empty, but every job wakes it.
 ---@param timeout? number
 ---@param seconds? number
 ---@return pqueue.Taken? job

@@ -3,13 +3,14 @@
 --- job that was handed out too often becomes a dead letter.
 ---
 --- `configure` sets the limits: `capacity` for ready and reserved jobs (10,000), `tries`
---- before a job is a dead letter (5), and how many `dead` letters are kept, those of the
---- newest jobs (1,000). With `backoff` (0), a failed job waits that many seconds, twice as
---- long after each further try, up to `backoff_max` (3,600). Writes are O(log n).
+--- before a job is a dead letter (5), and how many `dead` letters are kept (the capacity,
+--- but at least 1,000). Beyond that the oldest jobs' letters are dropped, which `dropped`
+--- counts. With `backoff` (0), a failed job waits that many seconds, twice as long after
+--- each further try, up to `backoff_max` (3,600). Writes are O(log n).
 --- Without a backoff, a few seconds' outage of a service uses up all tries; the
 --- [outbox example](../examples/outbox/) shows how to call one safely.
 ---
---- Events: `ready` when a job arrives in an empty queue; `dead` (id, tries).
+--- Events: `ready` when a job arrives in an empty queue; `ready-for:KEY`; `dead` (id, tries).
 local Queue = object "queue"
 
 ---@class queue.Letter
@@ -33,7 +34,8 @@ local Queue = object "queue"
 ---@field stop fun(self: queue.Worker)
 
 function Queue:init()
-  self.options = {capacity = 10000, tries = 5, dead = 1000}
+  self.options = {capacity = 10000, tries = 5, dead = 10000}
+  self.dead_is_default = true                -- so it follows the capacity
   self.ready = {}                            -- key -> job that waits, the next one first
   self.ready_count = 0
   self.taken = {}                            -- receipt -> job that is handed out, with due and timer
@@ -90,6 +92,25 @@ function Queue.replicated:reserve_once(key, seconds)
   return (jobs.reserve_once(self, key, seconds))
 end
 
+--- Like `reserve_once`, but if no job is ready, lists the worker as waiting. A new job takes
+--- one worker off the list, and emits `ready-for:KEY`. The list holds 1,000 keys of up to
+--- 54 bytes. The clients' workers use this.
+---@param key string
+---@param seconds? number
+---@return queue.Job? job
+---@return boolean waiting
+function Queue.replicated:reserve_or_wait(key, seconds)
+  local job, waiting = jobs.reserve_or_wait(self, key, seconds)
+  return job, waiting
+end
+
+--- Ends the wait that `reserve_or_wait` began.
+---@param key string
+---@return nil
+function Queue.replicated:stop_waiting(key)
+  jobs.stop_waiting(self, key)
+end
+
 --- Gives back a job that was not started, without using a try. Returns false if the
 --- receipt has expired.
 ---@param receipt integer
@@ -125,7 +146,7 @@ function Queue.replicated:extend(receipt, seconds)
   return (jobs.extend(self, receipt, seconds))
 end
 
---- Takes back a job whose reservation has expired. Called by a timer.
+--- Takes back a job whose reservation has expired, or wakes more workers. Called by a timer.
 ---@param receipt integer
 ---@return nil
 function Queue.replicated:expire(receipt)
@@ -175,6 +196,19 @@ function Queue.query:qsize()
   return self.ready_count, self.count - self.ready_count, self.dead_count
 end
 
+--- Returns how many dead letters were dropped because of the limit `dead`. O(1).
+---@return integer count
+function Queue.query:dropped()
+  return self.dropped_count or 0
+end
+
+--- Returns whether a worker is listed as waiting, and no job is ready.
+---@param key string
+---@return boolean
+function Queue.query:is_waiting(key)
+  return (jobs.is_waiting(self, key))
+end
+
 --- Returns whether no job is ready. O(1).
 ---@return boolean
 function Queue.query:empty()
@@ -189,7 +223,8 @@ end
 
 --- Waits up to `timeout` seconds (default: forever), without polling, and reserves a job
 --- for `seconds` (default 30). Returns it with the methods `job:ack()`, `job:fail(delay)`
---- and `job:extend(seconds)`; nil on timeout.
+--- and `job:extend(seconds)`; nil on timeout. A wait of less than 5 s writes nothing while
+--- the queue is empty, but every job wakes it.
 ---@param timeout? number
 ---@param seconds? number
 ---@return queue.Taken? job

@@ -2,11 +2,13 @@
 --
 -- Methods put their calls in parentheses: at machine version 1, after a tail call, `after`
 -- and `emit` would bind to the calling object.
+local idle = require("lib.idle")
 local ids = require("lib.ids")
 
 local least = {capacity = 1, tries = 1, dead = 0}
 local most = {capacity = 100000, tries = 1000, dead = 100000}
 local seconds_most, lag_most, key_most, backoff_max = 86400, 100000, 256, 3600
+local dead_default_least = 1000              -- a small capacity limits a backlog, not what an outage leaves
 
 -- key_of returns a job's key in self.ready: the lowest is next.
 ---@param kind string
@@ -25,6 +27,12 @@ return function(kind, key_of)
     end
   end
 
+  local function check_key(method, key)
+    if type(key) ~= "string" or key == "" or #key > key_most then
+      fail(method, "key must be a string of 1 to " .. key_most .. " bytes")
+    end
+  end
+
   -- Ids and receipts count up, and catch up with the log index when it is far ahead. A
   -- restore advances it by more than that, so none is issued again.
   local function issue(self, field)
@@ -39,6 +47,9 @@ return function(kind, key_of)
     if self.ready_count == 1 then
       emit("ready")
     end
+    if self.idle then
+      idle.job_arrived(self)
+    end
   end
 
   -- Removes the next job from those that are ready.
@@ -47,6 +58,9 @@ return function(kind, key_of)
     if key then
       self.ready[key] = nil
       self.ready_count = self.ready_count - 1
+      if self.alarm then
+        idle.job_taken(self)
+      end
     end
     return job
   end
@@ -85,6 +99,7 @@ return function(kind, key_of)
     emit("dead", job.id, job.tries)
     for _ = 1, math.min(10, self.dead_count - self.options.dead) do -- not all at once: the bound may be far lower now
       jobs.forget(self, (next(self.dead)))
+      self.dropped_count = (self.dropped_count or 0) + 1
     end
   end
 
@@ -111,6 +126,11 @@ return function(kind, key_of)
         fail(method, name .. " must be an integer from " .. least[name] .. " to " .. most[name])
       end
       changed[name] = n
+    end
+    if options.dead then
+      self.dead_is_default = nil
+    elseif options.capacity and self.dead_is_default then
+      changed.dead = math.max(changed.capacity, self.dead_count, dead_default_least)
     end
     self.options = changed
     return copy(changed)
@@ -150,11 +170,8 @@ return function(kind, key_of)
   end
 
   -- self.keys has the receipts of the jobs that are reserved under a key.
-  function jobs.reserve_once(self, key, seconds)
-    local method = "reserve_once(key, seconds)"
-    if type(key) ~= "string" or key == "" or #key > key_most then
-      fail(method, "key must be a string of 1 to " .. key_most .. " bytes")
-    end
+  local function reserve_once(self, method, key, seconds)
+    check_key(method, key)
     check_seconds(method, seconds or 30, 0.001)
     local receipt = self.keys and self.keys[key]
     if receipt and jobs.extend(self, receipt, seconds) then
@@ -162,12 +179,34 @@ return function(kind, key_of)
       same.receipt, same.due, same.timer, same.key = receipt, nil, nil, nil
       return same
     end
+    if self.idle then
+      idle.worker_came(self, key)
+    end
     local reserved = jobs.reserve(self, seconds)
     if reserved then
       self.keys = self.keys or {}
       self.keys[key], self.taken[reserved.receipt].key = reserved.receipt, key
     end
     return reserved
+  end
+
+  function jobs.reserve_once(self, key, seconds)
+    return (reserve_once(self, "reserve_once(key, seconds)", key, seconds))
+  end
+
+  function jobs.reserve_or_wait(self, key, seconds)
+    local job = reserve_once(self, "reserve_or_wait(key, seconds)", key, seconds)
+    return job, not job and idle.add(self, key)
+  end
+
+  function jobs.is_waiting(self, key)
+    check_key("is_waiting(key)", key)
+    return self.ready_count == 0 and idle.has(self, key)
+  end
+
+  function jobs.stop_waiting(self, key)
+    check_key("stop_waiting(key)", key)
+    idle.worker_left(self, key)
   end
 
   function jobs.release(self, receipt)
@@ -224,6 +263,10 @@ return function(kind, key_of)
   end
 
   function jobs.expire(self, receipt)
+    if receipt == idle.alarm_receipt then
+      idle.ring_alarm(self)
+      return
+    end
     local job = self.taken[receipt]
     if not job then
       return

@@ -1,7 +1,18 @@
 -- The local methods of queue and pqueue. They pass in `watch`, which exists only there.
 local guards = require("lib.guard")
+local waiting = require("lib.waiting")
 
 local workers = {keys = 0, warned_of_room = false}
+
+-- The queues whose reserve_or_wait the user may not call.
+local unlisted = {}
+
+-- A wait of fewer seconds does not join the queue's list of idle workers, which takes two writes.
+local listed_least = 5
+
+-- Seconds after which a listed worker checks its place. A script without a list, if deployed
+-- meanwhile, would never wake it.
+local listed_check = 60
 
 local outages = {timeout = true, no_leader = true, overloaded = true, closed = true, diverged = true}
 
@@ -27,17 +38,6 @@ local function is_crash(problem)
   return false
 end
 
--- Calls f with a watch on the number of ready jobs.
-local function with_changes(queue, watch, f)
-  local changes = watch({object = queue, path = {"ready_count"}, signals = {"ready"}})
-  local ok, result = pcall(f, changes)
-  changes:stop()
-  if not ok then
-    error(result, 0)
-  end
-  return result
-end
-
 -- Returns a key for reserve_once that no other consumer has. math.random would not do: scripts
 -- seed it. The count separates simulated clients, which share their clocks.
 local function new_key()
@@ -53,20 +53,63 @@ local function lacks_room(problem)
   return type(problem) == "table" and problem.code == "budget" and problem.message:find("state quota exceeded") ~= nil
 end
 
--- Reserves a job if one is ready and the state has room. Sets taker.sent to when it was requested,
--- and taker.lacks_room.
+-- A taker waits for jobs and reserves them, one at a time.
 --
--- taker.key outlasts an error, after which a job may be reserved under it.
+-- seconds     of a reservation
+-- patient     it joins the list of idle workers
+-- key         of the next reservation; nil before its first request
+-- claimed     a request has failed, after which a job may be reserved under the key
+-- waiting     the queue has listed the key
+-- sent        when the last job was requested
+-- lacks_room  the last request found the quota full
+-- changes     its watch
+-- stopped
+
+-- Makes one request for a job.
+local function request(queue, taker)
+  local refused = false
+  if taker.patient and not unlisted[queue] then
+    local ok, result, listed = pcall(function() return queue:reserve_or_wait(taker.key, taker.seconds) end)
+    if ok then
+      taker.waiting = listed
+      return result
+    elseif not guards.is_refusal(result) then
+      error(result, 0)
+    end
+    refused = not lacks_room(result)         -- the room may be lacking only for the list
+  end
+  taker.waiting = false
+  local job = queue:reserve_once(taker.key, taker.seconds)
+  unlisted[queue] = unlisted[queue] or refused
+  return job
+end
+
+-- Returns whether a request would be in vain. Finding that out costs no write.
+local function is_idle(queue, taker)
+  if taker.claimed or taker.patient and not taker.key and not unlisted[queue] then
+    return false
+  elseif not taker.waiting then
+    return queue:empty()
+  end
+  local ok, result = pcall(function() return queue:is_waiting(taker.key) end)
+  if not ok and not guards.is_refusal(result) then
+    error(result, 0)
+  end
+  return ok and result
+end
+
+-- Reserves a job if one is ready and the state has room.
 local function try(queue, taker)
   taker.lacks_room = false
-  if not taker.key and queue:empty() then    -- checking first costs no write
+  if is_idle(queue, taker) then
     return nil
   end
   taker.key = taker.key or new_key()
+  taker.claimed = true
   local seconds = taker.seconds
   local sent, job = guards.obtain(seconds, function()
     while true do
-      local ok, result = pcall(queue.reserve_once, queue, taker.key, seconds)
+      local ok, result = pcall(request, queue, taker)
       if ok then
         return result
       elseif lacks_room(result) then
@@ -81,10 +124,11 @@ local function try(queue, taker)
       end
     end
   end)
-  taker.key = nil
+  taker.claimed = false
   if not job then
     return nil
   end
+  taker.key = nil
   if not sent then
     queue:release(job.receipt)
     error("responses take longer than half of the reservation of " .. seconds .. " seconds", 0)
@@ -96,20 +140,63 @@ local function try(queue, taker)
   return job
 end
 
--- Waits for a job until the deadline, or until the watch is stopped or blind. The value of a
--- blind watch no longer changes, so the caller must start another.
-local function take(queue, changes, deadline, taker)
-  while not (changes.stopped or changes.blind) do
-    local job = (changes.value ~= 0 or taker.key) and try(queue, taker)
-    if job then
-      return job
+-- Returns a watch on the taker's place in the list or, if it has none, on the number of ready jobs.
+local function start_watch(queue, watch, taker)
+  if taker.waiting then
+    return watch({object = queue, path = {"idle", taker.key}, signals = {"ready-for:" .. taker.key}})
+  end
+  return watch({object = queue, path = {"ready_count"}, signals = {"ready"}})
+end
+
+-- Waits for a job until the deadline, or until the caller must start another watch. The value of
+-- a blind watch no longer changes.
+local function await_job(queue, deadline, taker)
+  local changes, listed = taker.changes, taker.waiting
+  local no_job = listed or 0                 -- the watch's value while there is none
+  local check_at = now() + listed_check
+  while not (taker.stopped or changes.stopped or changes.blind) do
+    if changes.value ~= no_job or listed and now() >= check_at then
+      check_at = now() + listed_check
+      local job = try(queue, taker)
+      if job or taker.waiting ~= listed then
+        return job
+      end
     end
     local left = deadline - now()
     if left <= 0 then
       return nil
     end
-    changes:wait(taker.lacks_room and math.min(left, 1) or left) -- no watch reports that there is room
+    -- No watch reports that there is room.
+    changes:wait(math.min(left, taker.lacks_room and 1 or listed and listed_check or left))
   end
+end
+
+-- Leaves the list, and gives back a job that no code has seen. If that fails, the queue's
+-- timers do both.
+local function leave(queue, taker)
+  pcall(function()
+    if taker.claimed then
+      local job = queue:reserve_once(taker.key, taker.seconds)
+      return job and queue:release(job.receipt)
+    elseif taker.waiting then
+      queue:stop_waiting(taker.key)
+    end
+  end)
+end
+
+-- Waits for a job until the deadline, or until the taker is stopped.
+local function take(queue, watch, deadline, taker)
+  local function interruptibly(wait)
+    return waiting(wait, function() return start_watch(queue, watch, taker) end, function() leave(queue, taker) end)
+  end
+  local job = interruptibly(function() return try(queue, taker) end)
+  while not (job or taker.stopped) and now() < deadline do
+    job = interruptibly(function(follow)
+      taker.changes = follow()
+      return await_job(queue, deadline, taker)
+    end)
+  end
+  return job
 end
 
 ---@param queue table
@@ -118,15 +205,12 @@ end
 ---@param seconds? number
 ---@return table? job
 function workers.take(queue, watch, timeout, seconds)
-  local deadline, taker = now() + (timeout or math.huge), {seconds = seconds or 30}
-  local job = try(queue, taker)
-  while not job do
-    job = with_changes(queue, watch, function(changes)
-      return take(queue, changes, deadline, taker)
-    end)
-    if now() >= deadline then
-      break
-    end
+  local began = now()
+  local deadline = began + (timeout or math.huge)
+  local taker = {seconds = seconds or 30, patient = deadline >= began + listed_least, waiting = false}
+  local job = take(queue, watch, deadline, taker)
+  if not job then
+    leave(queue, taker)
   end
   return job
 end
@@ -150,12 +234,14 @@ function workers.run(queue, watch, work, seconds, delay)
       "a failed job will stay reserved until its reservation expires")
   end
   local worker = {done = 0, failed = 0, stopped = false}
-  local taker, report, watching = {seconds = seconds}, guards.reporter(), nil
+  local taker = {seconds = seconds, patient = true, waiting = false}
+  local report = guards.reporter()
   local crashed = false
   function worker:stop()
     self.stopped = true
-    if watching then
-      watching:stop()
+    taker.stopped = true
+    if taker.changes then
+      taker.changes:stop()
     end
   end
   local function one(job)
@@ -212,20 +298,17 @@ function workers.run(queue, watch, work, seconds, delay)
       worker.problem = not ok and problem or not settled and trouble or not valid and "the reservation expired" or worker.problem
     end
   end
-  local function work_on(changes)
-    watching = changes
-    while not (worker.stopped or changes.blind) do
-      local job = take(queue, changes, now() + 1, taker)
-      if job and worker.stopped then
-        queue:release(job.receipt)
-      elseif job then
-        one(job)
-      end
+  local function work_on_next()
+    local job = take(queue, watch, math.huge, taker)
+    if job and worker.stopped then
+      queue:release(job.receipt)
+    elseif job then
+      one(job)
     end
   end
   local function loop()
     while not worker.stopped do
-      local answered, problem = pcall(with_changes, queue, watch, work_on)
+      local answered, problem = pcall(work_on_next)
       if not answered then                   -- no leader, say: what was not acknowledged comes back
         worker.problem = problem
         if guards.is_other_cluster(problem) then
@@ -236,12 +319,7 @@ function workers.run(queue, watch, work, seconds, delay)
         sleep(0.5)
       end
     end
-    if taker.key then                        -- a job may be reserved that no code has seen
-      pcall(function()
-        local job = try(queue, taker)
-        return job and queue:release(job.receipt)
-      end)
-    end
+    leave(queue, taker)
   end
   after(0, loop)
   return worker

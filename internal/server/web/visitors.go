@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 )
@@ -43,7 +44,8 @@ func fromBrowser(header http.Header) bool { return header.Get("Sec-Fetch-Site") 
 // events. Even without values, these would tell one visitor when another is active. So a visitor
 // may follow only the topics on which the clients' helpers wait for a lock or a job.
 func (o *options) mayFollowSignals(topic string) bool {
-	return o.signals && (!o.visitor || topic == "acquired" || topic == "ready")
+	ofHelper := topic == "acquired" || topic == "ready" || strings.HasPrefix(topic, "ready-for:")
+	return o.signals && (!o.visitor || ofHelper)
 }
 
 // An owner is the sender of the request that opened a stream, or added an item to one.

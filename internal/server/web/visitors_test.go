@@ -210,7 +210,7 @@ func TestVisitorsFollowOnlyHelpersSignals(t *testing.T) {
 		headers []string
 		own     int // the status for a topic of the application
 	}{{byProxy("eve"), 403}, {byBrowser("eve"), 403}, {byServer("eve"), 200}} {
-		for topic, want := range map[string]int{"mail:ann": c.own, "ready": 200, "acquired": 200} {
+		for topic, want := range map[string]int{"mail:ann": c.own, "ready": 200, "ready-for:k": 200, "ready:ann": c.own, "acquired": 200} {
 			if status, _ := site.warningsOf("GET /v1/watch?from=0&topic="+topic, "", append(c.headers, "Prefer: signals")...); status != want {
 				t.Errorf("%s with %q: got %d, want %d", topic, c.headers, status, want)
 			}

@@ -92,6 +92,10 @@ assert(list:pop(1).id == 1 and list:get(2) == "three" and list:index({id = 5000}
 for _, q in ipairs({queue, pqueue}) do
   local receipt = next(q.taken)
   assert(q:reserve().receipt > receipt and q:ack(receipt) and q:put("new") > 6)
+  local limit = q.options.dead
+  assert(limit == 1000 or q.dead_is_default, "only a queue of 0.9 or later has another default")
+  assert(q:configure({capacity = 50000}).dead == (q.dead_is_default and 50000 or limit) and q:dropped() == 0)
+  assert(q:qsize() == 4 and q:reserve_or_wait("worker").tries == 1)
 end
 local token = select(3, lock:is_acquired("door"))
 assert(lock:release("door", "anna", token) and lock:try_acquire("door", "ben", 9) > token)

@@ -1,0 +1,182 @@
+package scripts_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/test/cluster"
+	"github.com/syncsh/syncsh/internal/test/memnet"
+)
+
+// These tests cover the timing and the limits of lib/idle.lua. TestWorkers in internal/test/e2e has
+// all languages and logins.
+
+// forEachWorker runs a test with each kind of worker that can run in virtual time.
+func forEachWorker(t *testing.T, test func(t *testing.T, nodes *cluster.Cluster, c *client.Client, w worker)) {
+	for name, w := range map[string]worker{
+		"Consume": goWorker,
+		"run":     luaWorker("queue:run(function() end)"),
+		"take":    luaWorker("while true do queue:take():ack() end"),
+	} {
+		memnet.Run(t, name, func(t *testing.T) {
+			nodes, c := startQueue(t)
+			test(t, nodes, c, w)
+		})
+	}
+}
+
+// execLua runs a chunk as one call, and returns its results as text.
+func execLua(t *testing.T, c *client.Client, source string) string {
+	t.Helper()
+	values, err := c.ExecLua(t.Context(), source)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return fmt.Sprint(values)
+}
+
+// listDead lists workers that will never come. Their keys sort before those of the clients.
+func listDead(t *testing.T, c *client.Client, n int) {
+	execLua(t, c, fmt.Sprintf(`for i = 1, %d do queue:reserve_or_wait("!" .. i) end`, n))
+}
+
+func expectField(t *testing.T, c *client.Client, field string, want any) {
+	t.Helper()
+	if got, err := c.Get(t.Context(), "queue", field); fmt.Sprint(got) != fmt.Sprint(want) || err != nil {
+		t.Errorf("queue.%s is %v (%v), want %v", field, got, err, want)
+	}
+}
+
+func appliedIndex(t *testing.T, c *client.Client) uint64 {
+	t.Helper()
+	status, err := c.NodeStatus(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return status.Applied
+}
+
+func TestJobWakesOneWorker(t *testing.T) {
+	forEachWorker(t, func(t *testing.T, nodes *cluster.Cluster, c *client.Client, w worker) {
+		const workers, jobs = 10, 5
+		for range workers {
+			w.start(t, nodes.Dial(client.Config{}))
+		}
+		before := appliedIndex(t, c)
+		for range jobs {
+			putJob(t, c)
+			time.Sleep(100 * time.Millisecond)
+			expectField(t, c, "count", 0)
+			time.Sleep(6 * time.Second) // an idle worker's check writes nothing
+		}
+		if entries := appliedIndex(t, c) - before; entries > 5*jobs {
+			t.Errorf("%d jobs took %d log entries, want at most 5 each", jobs, entries)
+		}
+		expectField(t, c, "idle_count", workers)
+	})
+}
+
+func TestDeadWorkersDelayAJobBriefly(t *testing.T) {
+	forEachWorker(t, func(t *testing.T, nodes *cluster.Cluster, c *client.Client, w worker) {
+		listDead(t, c, 999)
+		w.start(t, nodes.Dial(client.Config{}))
+		putJob(t, c)
+		time.Sleep(600 * time.Millisecond)
+		expectField(t, c, "count", 0)
+		expectField(t, c, "idle_count", 1)
+		expectField(t, c, "alarm", nil)
+	})
+}
+
+// A worker that can't join the list watches the queue instead, and joins once it can.
+func TestUnlistedWorkerIsWoken(t *testing.T) {
+	for _, cause := range []string{"full list", "full quota"} {
+		t.Run(cause, func(t *testing.T) {
+			forEachWorker(t, func(t *testing.T, nodes *cluster.Cluster, c *client.Client, w worker) {
+				setQuota := func(bytes float64) {
+					if err := c.SetSetting(t.Context(), "state_bytes", bytes); err != nil {
+						t.Fatal(err)
+					}
+				}
+				if cause == "full quota" {
+					setQuota(1)
+				} else {
+					listDead(t, c, 1000)
+				}
+				w.start(t, nodes.Dial(client.Config{OnWarning: func(text string) { t.Errorf("got the warning %q", text) }}))
+				setQuota(0)
+				for range 2 {
+					putJob(t, c)
+					time.Sleep(600 * time.Millisecond)
+					expectField(t, c, "count", 0)
+				}
+				expectField(t, c, "idle_count", 1)
+			})
+		})
+	}
+}
+
+// Jobs that keep arriving and leaving must not hide that a backlog has woken only dead workers.
+func TestAlarmOutlastsATrickle(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		_, c := startQueue(t)
+		listDead(t, c, 100)
+		execLua(t, c, `for i = 1, 10 do queue:put(i) end`)
+		for range 6 {
+			time.Sleep(100 * time.Millisecond)
+			execLua(t, c, `queue:put(0) queue:get()`)
+		}
+		expectField(t, c, "idle_count", nil)
+	})
+}
+
+// A queue that keeps up wakes one worker for each job, even if it is never empty.
+func TestBusyQueueRingsNoAlarm(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		_, c := startQueue(t)
+		listDead(t, c, 100)
+		execLua(t, c, `queue:put(1) queue:put(2)`)
+		for range 40 {
+			time.Sleep(50 * time.Millisecond)
+			execLua(t, c, `queue:put(0) queue:get()`)
+		}
+		expectField(t, c, "idle_count", 100-42)
+	})
+}
+
+// A method may emit 1,000 events. The idle workers of a queue must not use those up.
+func TestBurstWakesWorkersInTurn(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		_, c := startQueue(t)
+		listDead(t, c, 1000)
+		cluster.Deploy(t, c, "shop.lua", `local Shop = object "shop"
+function Shop.replicated:order(n) for i = 1, n do queue:put(i) emit("ordered", i) end end`)
+		if _, err := c.Call(t.Context(), "shop", "order", 900); err != nil {
+			t.Fatal(err)
+		}
+		expectField(t, c, "idle_count", 1000-16)
+		execLua(t, c, `queue:reserve_or_wait("!1")`)
+		expectField(t, c, "idle_count", 1000-17)
+	})
+}
+
+// A queue with default options keeps all the jobs that it has accepted, even if each becomes a dead letter.
+func TestOutageDropsNoDeadLetter(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		c := cluster.Start(t, 1, nil).Dial(client.Config{})
+		cluster.DeployBuiltins(t, c, "queue", "pqueue")
+		for _, queue := range []string{"queue", "pqueue"} {
+			const prelude = "local q = %s\n"
+			for range 5 {
+				execLua(t, c, fmt.Sprintf(prelude+`q:configure({tries = 1}) for i = 1, 300 do q:put(i) q:fail(q:reserve().receipt) end`, queue))
+			}
+			// A lower capacity leaves room for the letters that exist.
+			got := execLua(t, c, fmt.Sprintf(prelude+`return q.dead_count, q:dropped(), q:configure({capacity = 5}).dead`, queue))
+			if got != "[1500 0 1500]" {
+				t.Errorf("%s: got %s dead letters, dropped ones and their limit, want [1500 0 1500]", queue, got)
+			}
+		}
+	})
+}
