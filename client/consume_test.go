@@ -92,7 +92,9 @@ func forEachQueue(t *testing.T, test func(t *testing.T, c *client.Client, legacy
 			c := startNodeWith(t)
 			script, _ := scripts.Get("queue.lua")
 			if legacyQueue {
-				script.Source = strings.NewReplacer("replicated:reserve_once(", "replicated:x(", "replicated:release(", "replicated:y(").Replace(script.Source)
+				script.Source = strings.NewReplacer(
+					"replicated:reserve_once(", "replicated:x(", "replicated:release(", "replicated:y(", "replicated:reserve_or_wait(", "replicated:z(",
+				).Replace(script.Source)
 			}
 			_, _, err := c.Deploy(t.Context(), []client.Script{script})
 			check(err)
@@ -104,7 +106,7 @@ func forEachQueue(t *testing.T, test func(t *testing.T, c *client.Client, legacy
 func TestConsumeSurvivesLostLargeResponse(t *testing.T) {
 	forEachQueue(t, func(t *testing.T, c *client.Client, legacyQueue bool) {
 		call(t, c, "queue", "put", strings.Repeat("x", 100_000))
-		requestMarker, ttl, wantDeliveries := "reserve_once", time.Hour, 1
+		requestMarker, ttl, wantDeliveries := "reserve_or_wait", time.Hour, 1
 		// The queue of earlier releases has no method reserve_once, so the client can't recover a
 		// reservation whose response was lost. The job is delivered again only after that
 		// reservation has expired, so use a short TTL and expect a second delivery.
@@ -184,4 +186,22 @@ func TestLateAckIsReported(t *testing.T) {
 	if !warned.Load() {
 		t.Errorf("got no warning, and the error %v", err)
 	}
+}
+
+// Closing Stop lets the running jobs finish with their contexts intact, and starts no other.
+func TestConsumeStopsAfterRunningJobs(t *testing.T) {
+	forEachQueue(t, func(t *testing.T, c *client.Client, _ bool) {
+		for i := range 5 {
+			call(t, c, "queue", "put", i)
+		}
+		stop := make(chan struct{})
+		time.AfterFunc(time.Second, func() { close(stop) })
+		err := c.Consume(t.Context(), "queue", client.ConsumeOptions{Concurrency: 3, Stop: stop}, func(ctx context.Context, _ client.Job) error {
+			time.Sleep(time.Minute)
+			return ctx.Err()
+		})
+		if sizes := fmt.Sprint(call(t, c, "queue", "qsize")); err != nil || sizes != "[2 0 0]" {
+			t.Errorf("got %v and the sizes %s, want no error and two ready jobs", err, sizes)
+		}
+	})
 }

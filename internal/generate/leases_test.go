@@ -24,6 +24,7 @@ const grantedTTL = 4 * time.Second
 var grantResults = map[string]string{
 	"acquire": "7", "prolong": "7",
 	"reserve_once": `{"value":1,"id":1,"tries":1,"receipt":1}`, "extend": "true",
+	"reserve_or_wait": `{"value":1,"id":1,"tries":1,"receipt":1},false`,
 }
 
 func (g *lateGrantor) serve(_ *mockNodes, _ int, w http.ResponseWriter, r *http.Request) {

@@ -24,7 +24,7 @@ export interface HeldLock {
 }
 
 /** How a waiter notices its turn. */
-type _Turn = Pick<_Wait, "path" | "promising" | "worthwhile">;
+type _Turn = globalThis.Pick<_Wait, "path" | "promising" | "worthwhile">;
 
 /** A lock's waiter follows the holder. */
 function holderTurn(cluster: Cluster, object: string, name: string, owner: string): _Turn {

@@ -11,7 +11,9 @@ export interface ConsumeOptions {
   seconds?: number;
   /** Seconds before a failed job is delivered again. Default: 1. */
   delay?: number;
-  /** Stops the consumer after the current job. */
+  /** How many jobs run at a time. Default: 1. */
+  concurrency?: number;
+  /** Stops the consumer once its running jobs have finished. */
   signal?: AbortSignal;
   /** Gets what `work` throws. Default: console.error. */
   onError?: (error: unknown, job: ReservedJob) => void;
@@ -41,71 +43,90 @@ function lacksRoom(error: unknown): boolean {
   return error instanceof SyncshError && error.code === "budget" && error.message.includes("state quota exceeded");
 }
 
+// The methods that reserve a job. A consumer uses the first that the deployed queue has, and its login may call.
+type _ReserveMethod = "reserve_or_wait" | "reserve_once" | "reserve";
+
+const _LEAVE = 1000; // milliseconds for leaving the list of idle workers. If that fails, one job starts a little later.
+
 /** Reserves the jobs of a queue. */
 class _Reserver<T> {
   #cluster: Cluster;
   #wait: _Wait;
   #object: string;
   #seconds: number;
-  #older = false; // the queue has no reserve_once
-  #key = ""; // makes reserve_once return the same job again
+  #method: _ReserveMethod = "reserve_or_wait";
+  #key = ""; // makes the queue return the same job again, and names this worker in its list of idle ones
   #idle = false; // the last attempt found no job
   #claimed = false; // it may have reserved one
+  #waiting = false; // the queue has listed the key
 
-  constructor(cluster: Cluster, object: string, seconds: number, signal: AbortSignal | undefined) {
+  constructor(cluster: Cluster, object: string, seconds: number, signal: AbortSignal) {
     this.#cluster = cluster;
-    this.#wait = {
-      path: [object, "ready_count"],
-      promising: (count) => !!count,
-      topic: "ready",
-      interval: 5000,
-      by: Infinity,
-      connected: false,
-      signal,
-    };
     this.#object = object;
     this.#seconds = seconds;
+    this.#wait = { ...this.#target(false), interval: 5000, by: Infinity, connected: false, signal };
   }
 
   /** Waits for a job. Resolves to null when the signal aborts. */
   async take(): Promise<_Job<T> | null> {
-    this.#key = [Date.now(), Math.random(), Math.random()].map((n) => n.toString(36)).join("");
-    this.#idle = this.#claimed = false;
+    this.#key = [Date.now(), Math.random(), Math.random()].map((n) => n.toString(36).slice(-12)).join("");
+    this.#idle = this.#claimed = this.#waiting = false;
     try {
-      const job = await until(this.#cluster, this.#wait, () => this.#attempt());
-      return job && this.#wait.signal?.aborted ? await this.#giveBack(job) : job;
-    } finally {
-      if (this.#claimed && !this.#older) {
-        await this.#reserve(this.#seconds * 1000).then(
-          (job) => job && this.#giveBack(job),
-          () => {},
-        );
+      // The wait starts again if the queue lists this worker, or fails to, against expectations.
+      for (let listed = this.#method === "reserve_or_wait"; ; listed = this.#waiting) {
+        Object.assign(this.#wait, this.#target(listed));
+        const attempt = async () => (await this.#attempt()) ?? (this.#waiting === listed ? null : "again");
+        const job = await until<_Job<T> | "again">(this.#cluster, this.#wait, attempt);
+        if (job !== "again") return job && this.#wait.signal?.aborted ? await this.#giveBack(job) : job;
       }
+    } finally {
+      if (this.#claimed || this.#waiting) await this.#leave().catch(() => {});
+    }
+  }
+
+  /** Returns what to watch: this worker's place in the queue's list or, if it has none, the number of ready jobs. */
+  #target(listed: boolean): globalThis.Pick<_Wait, "path" | "promising" | "topic"> {
+    return listed
+      ? { path: [this.#object, "idle", this.#key], promising: (place) => !place, topic: `ready-for:${this.#key}` }
+      : { path: [this.#object, "ready_count"], promising: (count) => !!count, topic: "ready" };
+  }
+
+  /** Gives back a job whose response has not arrived, or leaves the list. */
+  async #leave(): Promise<void> {
+    if (this.#waiting) {
+      await this.#cluster._call("write", [this.#object, "stop_waiting", this.#key], 1, _LEAVE);
+    } else if (this.#method !== "reserve") {
+      const job = await this.#reserve("reserve_once", this.#seconds * 1000);
+      if (job) await this.#giveBack(job);
     }
   }
 
   /** Returns a job whose reservation was confirmed recently, or null. */
   async #attempt(): Promise<_Job<T> | null> {
-    // An idle consumer writes nothing.
-    if (this.#idle && (await this.#cluster._call("query", [this.#object, "empty"]))) return null;
+    if (this.#idle && (await this.#isIdle())) return null;
+    let method = this.#method;
     while (!this.#wait.signal?.aborted) {
       let job;
       this.#idle = false;
       try {
-        job = await this.#reserve(Infinity);
+        job = await this.#reserve(method, Infinity);
       } catch (e) {
         this.#claimed ||= mayHaveHappened(e);
         // The response was lost, and was too large for the cluster to keep.
         if (e instanceof SyncshError && e.code === "happened") continue;
+        if (lacksRoom(e) && method === "reserve_or_wait") {
+          method = "reserve_once"; // the room may be lacking only for the list
+          continue;
+        }
         if (lacksRoom(e)) {
           _warnOnce(`${this.#object}: the state quota is full; waiting for room to reserve a job`);
           return null;
         }
-        if (this.#older || !olderQueue(e)) throw e;
-        this.#older = true;
+        if (method === "reserve" || !olderQueue(e)) throw e;
+        method = this.#method = method === "reserve_or_wait" ? "reserve_once" : "reserve";
         continue;
       }
-      if (job && this.#older && !recent(job.sent, this.#seconds)) {
+      if (job && method === "reserve" && !recent(job.sent, this.#seconds)) {
         job.sent = now();
         if (!(await this.#cluster._call("write", [this.#object, "extend", job.receipt, this.#seconds]))) continue;
       }
@@ -116,10 +137,28 @@ class _Reserver<T> {
     return null;
   }
 
-  async #reserve(timeout: number): Promise<_Job<T> | null> {
+  /** Whether an attempt would be in vain. It is a query, so that an idle consumer writes nothing. */
+  async #isIdle(): Promise<boolean> {
+    if (!this.#waiting) return this.#cluster._call("query", [this.#object, "empty"]);
+    try {
+      return await this.#cluster._call("query", [this.#object, "is_waiting", this.#key]);
+    } catch (e) {
+      if (olderQueue(e)) return false;
+      throw e;
+    }
+  }
+
+  async #reserve(method: _ReserveMethod, timeout: number): Promise<_Job<T> | null> {
     const sent = now();
-    const call = this.#older ? ["reserve"] : ["reserve_once", this.#key];
-    const job = await this.#cluster._call("write", [this.#object, ...call, this.#seconds], 1, timeout);
+    const key = method === "reserve" ? [] : [this.#key];
+    this.#waiting = false;
+    const [job, waiting] = await this.#cluster._call(
+      "write",
+      [this.#object, method, ...key, this.#seconds],
+      2,
+      timeout,
+    );
+    this.#waiting = waiting === true;
     return job && { ...job, sent };
   }
 
@@ -135,7 +174,7 @@ class _Reserver<T> {
   }
 }
 
-/** Passes the jobs of a queue to `work`, one at a time. The generated class has it as a method, consume. */
+/** Passes the jobs of a queue to `work`. The generated class has it as a method, consume. */
 export async function consumeQueue<T>(
   cluster: Cluster,
   object: string,
@@ -149,7 +188,33 @@ export async function consumeQueue<T>(
       "consume can't take a generator function: it would acknowledge each job without running the body",
     );
   }
-  const { seconds = 30, delay = 1, signal, onError = (error: unknown) => console.error(error) } = options;
+  const { concurrency = 1, signal } = options;
+  if (!globalThis.Number.isInteger(concurrency) || concurrency < 1) {
+    throw new globalThis.RangeError("consume: concurrency must be a positive integer");
+  }
+  if (signal?.aborted) return;
+  // Each loop has a signal of its own, because Node.js warns of more than ten listeners on one.
+  const loops = globalThis.Array.from({ length: concurrency }, () => new AbortController());
+  const stop = () => loops.forEach((loop) => loop.abort());
+  signal?.addEventListener("abort", stop);
+  const outcomes = await Promise.allSettled(
+    loops.map((loop) => consumeInOrder(cluster, object, work, options, loop.signal).finally(stop)),
+  );
+  signal?.removeEventListener("abort", stop);
+  for (const outcome of outcomes) {
+    if (outcome.status === "rejected") throw outcome.reason;
+  }
+}
+
+/** Passes jobs to `work`, one at a time, until the signal aborts. */
+async function consumeInOrder<T>(
+  cluster: Cluster,
+  object: string,
+  work: (job: ReservedJob<T>) => unknown,
+  options: ConsumeOptions,
+  signal: AbortSignal,
+): Promise<void> {
+  const { seconds = 30, delay = 1, onError = (error: unknown) => console.error(error) } = options;
   for (
     let reserver = new _Reserver<T>(cluster, object, seconds, signal), reserved;
     (reserved = await reserver.take());

@@ -1,11 +1,12 @@
 """What the package syncsh exports, besides the classes of the built-in objects."""
 
 from .cluster import Cluster
+from .jobs import ReservedJob
 from .live import LiveQuery
 from .localnode import LocalNode
 from .locks import HeldLock
 from .mirror import Mirror
-from .queues import Consumer, ReservedJob
+from .queues import Consumer
 from .values import SyncshError
 from .watch import Watch
 

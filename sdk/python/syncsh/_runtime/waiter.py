@@ -5,14 +5,13 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import math
-import threading
 import time
 import typing
 from typing import Any
 
 from .cluster import Cluster
 from .process import _now
-from .threads import _finish_before_exit, _in_thread
+from .threads import _Bell, _finish_before_exit, _in_thread
 from .values import SyncshError
 from .watch import Watch
 
@@ -36,10 +35,10 @@ class _Waiter:
         topic: str,
         query: tuple[Any, ...] = (),
     ):
-        self._cluster, self._topic = cluster, topic
+        self._cluster, self.topic = cluster, topic
         self.follow(path, promising, query)
         self._object: str = path[0]
-        self._wake = threading.Event()
+        self._wake = _Bell()
         self._connected = self.cancelled = self._unwatched = False
         self.by = math.inf
 
@@ -68,19 +67,24 @@ class _Waiter:
                     return result
                 if not watching:
                     watching = True
-                    watches = self._cluster._waiting_watches(self._path, self._topic)
+                    watches = self._cluster._waiting_watches(self._path, self.topic)
                     _in_thread(self._watch, *[stack.enter_context(contextlib.closing(watch)) for watch in watches])
                 self._pause(began, min(_now() + interval, self.by))
         return None
 
+    def cancel(self) -> None:
+        """Ends until(). Any thread or signal handler may call it."""
+        self.cancelled = True
+        self._wake.ring()
+
     def _pause(self, began: float, due: float) -> None:
         """Waits until an attempt may succeed, or is due anyway. began: when the last one started."""
         while True:
-            self._wake.wait(min(_UNWATCHED if self._unwatched else math.inf, due - _now()))
+            self._wake.wait(min(_now() + _UNWATCHED, due) if self._unwatched else due)
             signalled = self._object in self._cluster._unreadable
             if signalled:
                 time.sleep(max(min(began + _SIGNALS, due) - _now(), 0))
-            self._wake.clear()
+            self._wake.wait(0)  # what follows serves all rings so far
             began = _now()
             if self.cancelled or began >= due or not signalled or self._worthwhile():
                 return
@@ -98,7 +102,7 @@ class _Waiter:
                 self._follow_signals(signals)
         except SyncshError:
             self._unwatched = True
-            self._wake.set()
+            self._wake.ring()
 
     def _follow_changes(self, changes: Watch) -> bool:
         """Returns False if the user may not read the object."""
@@ -108,7 +112,7 @@ class _Waiter:
         try:
             for change in changes:
                 if self._promising(change.get("value")):
-                    self._wake.set()
+                    self._wake.ring()
             return True
         except SyncshError as e:
             if e.code != "denied":
@@ -120,10 +124,10 @@ class _Waiter:
 
     def _follow_signals(self, signals: Watch) -> None:
         signals._read_ahead().wait()
-        self._wake.set()  # the signal may have come before the subscription
+        self._wake.ring()  # the signal may have come before the subscription
         for event in signals:
             if event["object"] == self._object:
-                self._wake.set()
+                self._wake.ring()
 
     async def in_thread(self, wait: typing.Callable[[], Any], undo: typing.Callable[[Any], object]) -> Any:
         """Awaits a function that calls until(). If the task is cancelled, undo() gets what it has acquired."""
@@ -131,7 +135,6 @@ class _Waiter:
         try:
             return await asyncio.wrap_future(future)
         except asyncio.CancelledError:
-            self.cancelled = True
-            self._wake.set()
+            self.cancel()
             _finish_before_exit(_in_thread(lambda: undo(future.result())), 3 * self._cluster.timeout)
             raise

@@ -1,0 +1,251 @@
+"""Jobs that a consumer has reserved, by the rules in docs/CLIENTS.md."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+import threading
+import typing
+import weakref
+from typing import Any
+
+from .cluster import Cluster
+from .leases import _Lease, _warn_of_refusal
+from .notices import _warn_once
+from .process import _now
+from .threads import _Bell, _finish_before_exit, _in_thread, _running_loop
+from .values import SyncshError
+
+_OLDER_QUEUE = "not_found", "denied"  # the errors of a method that the deployed script or the user's permissions lack
+_BACKLOG = 2  # jobs that may wait for a busy pool. The loop's variable alone may keep one that was skipped.
+_POOLED_MAX = 1024
+
+# The queues whose jobs this program hands on, rather than entering them in the loop's body.
+_POOLED: set[str] = set()
+
+
+class _Reservation(_Lease):
+    """The lease of a job. It is apart from the ReservedJob, so that renewing doesn't keep that alive."""
+
+    def __init__(self, cluster: Cluster, object: str, seconds: float, delay: float, sent: float, job: dict[str, Any]):
+        super().__init__(cluster, object, seconds)
+        self._sent = sent
+        self._delay = delay
+        self.job = job
+        self.renewal = ["extend", job["receipt"], seconds]
+        self.seen = False  # the job's value was read
+        self.begun = False  # a `with` block has started
+        self._entered = False  # one has tried to
+        self._settled_by = ""  # the method that ended the reservation
+
+    def enter(self) -> None:
+        self._entered = self._wanted = True
+        self._entered_by = os.getpid()
+        if not self._recent() and not self.lost:
+            self._renew(self.renewal, True)
+        if self.lost:
+            raise SyncshError("lock_lost", f"the reservation of job {self.job['id']} has ended", None, 409)
+        self.begun = True
+
+    def exit(self, raised: bool) -> None:
+        if self._inherited():
+            return
+        if raised or self.lost:  # after a loss, the block may have stopped early
+            self.fail(None)
+        else:
+            self._settle("ack")
+
+    def fail(self, delay: float | None) -> None:
+        if self._settled_by == "ack":
+            _warn_once(
+                "job.fail() has no effect after the `with` block, which acknowledges the job: call it inside the block"
+            )
+        self._settle("fail", self._delay if delay is None else delay)
+
+    def put_aside(self) -> None:
+        """Stops renewing until the job is entered."""
+        self._wanted = self._entered
+
+    def _settle(self, method: str, *args: Any) -> None:
+        """Ends the reservation, unless it has been ended. Retries for as long as it is valid."""
+        if not self._ended.is_set():
+            lost = self._end()
+            self._settled_by = method
+            try:
+                timeout = max(self._left(), min(self._cluster.timeout, self._ttl))
+                in_time = self._cluster._run([self._object, method, self.job["receipt"], *args], "write", 1, timeout)
+                self._lost = lost or not in_time
+                if not in_time:
+                    _warn_once(
+                        f"{self._object}:{method} came after the job's reservation had ended, so it has no effect; "
+                        "the job may be delivered again"
+                    )
+            except SyncshError as e:
+                self._lost = True  # the reservation expires by itself
+                if e.code == "script":  # an invalid delay
+                    raise
+                _warn_of_refusal(
+                    f"{self._object}:{method}", e, "the job is delivered again when its reservation expires"
+                )
+
+    def give_back(self) -> None:
+        """Returns a job that no code has begun, without using up one of its tries."""
+        self._end()
+        timeout = min(self._cluster.timeout, self._ttl)
+
+        def call(method: str, field: str) -> Any:
+            return self._cluster._run([self._object, method, self.job[field]], "write", 1, timeout)
+
+        with contextlib.suppress(SyncshError):
+            try:
+                call("release", "receipt")
+            except SyncshError as e:
+                if e.code not in _OLDER_QUEUE:
+                    raise
+                if call("fail", "receipt"):
+                    call("revive", "id")  # if that was its last try
+
+
+class ReservedJob:
+    """A job from consume(). Process it inside `with job:` or `async with job:`.
+
+    The block keeps the job reserved. Leaving it acknowledges the job, unless it is `lost`; an exception
+    returns the job to the queue and propagates. If `lost` is true afterwards, the job is delivered again.
+    Entering raises SyncshError "lock_lost" if the job was put aside until its reservation ended.
+    """
+
+    def __init__(self, reservation: _Reservation, handoff: _Handoff):
+        self._reservation = reservation
+        self._handoff = handoff
+        self._value: Any = reservation.job["value"]
+        self.id: int = reservation.job["id"]
+        self.tries: int = reservation.job["tries"]
+        self.receipt: int = reservation.job["receipt"]
+
+    @property
+    def value(self) -> Any:
+        """What was put into the queue."""
+        self._reservation.seen = True
+        return self._value
+
+    @value.setter
+    def value(self, value: Any) -> None:
+        self._value = value
+
+    @property
+    def lost(self) -> bool:
+        """Whether it may belong to someone else by now."""
+        return self._reservation.lost
+
+    def fail(self, delay: float | None = None) -> None:
+        """Returns the job to the queue, to be retried after delay seconds or the queue's backoff, whichever is longer.
+
+        Call it inside the `with` block: leaving the block acknowledges or fails the job for good.
+        """
+        self._handoff.forget(self._reservation)
+        self._reservation.fail(delay)
+
+    async def afail(self, delay: float | None = None) -> None:
+        """fail() for asyncio."""
+        await self._in_thread(self.fail, delay)
+
+    def __enter__(self) -> ReservedJob:  # noqa: PYI034 (Self needs Python 3.11)
+        self._handoff.arrived(self._reservation)
+        self._reservation.enter()
+        self._handoff.began(self._reservation)
+        return self
+
+    def __exit__(self, kind: type[BaseException] | None, *_: object) -> None:
+        try:
+            self._reservation.exit(kind is not None)
+        finally:
+            self._handoff.ended(self._reservation)
+
+    async def __aenter__(self) -> ReservedJob:  # noqa: PYI034 (Self needs Python 3.11)
+        reservation = self._reservation
+        if reservation._recent():
+            return self.__enter__()
+        self._handoff.arrived(reservation)
+        try:
+            await asyncio.wrap_future(_in_thread(reservation.enter))
+        except asyncio.CancelledError:
+            self._handoff.forget(reservation)
+            _finish_before_exit(_in_thread(reservation.give_back), reservation._cluster.timeout)
+            raise
+        self._handoff.began(reservation)
+        return self
+
+    async def __aexit__(self, kind: type[BaseException] | None, *_: object) -> None:
+        await self._in_thread(self.__exit__, kind)
+
+    async def _in_thread(self, function: typing.Callable[..., None], *args: Any) -> None:
+        future = _in_thread(function, *args)
+        _finish_before_exit(future, self._reservation._cluster.timeout)  # also if the task is cancelled meanwhile
+        await asyncio.wrap_future(future)
+
+
+def _runner() -> tuple[int, int]:
+    """Identifies the caller's thread and task."""
+    return threading.get_ident(), id(asyncio.current_task()) if _running_loop() else 0
+
+
+class _Handoff:
+    """Follows the jobs that one loop has yielded, in case it hands them to a pool of threads or tasks.
+
+    Such a loop would reserve all jobs at once, and they would use up their tries in the pool's backlog.
+    Any thread may call the methods, and each change is a single step.
+    """
+
+    def __init__(self) -> None:
+        self.looper = _runner()  # who has last asked for a job
+        self.bell = _Bell()
+        self._unbegun: dict[_Reservation, weakref.ref[ReservedJob]] = {}  # those that the program still has
+        self._running: dict[_Reservation, tuple[int, int]] = {}  # and who runs each
+
+    def hand_out(self, reservation: _Reservation) -> ReservedJob:
+        """Returns the job of a reservation, which it starts to renew."""
+        job = ReservedJob(reservation, self)
+        self._unbegun[reservation] = weakref.ref(job, lambda _: self.forget(reservation))
+        reservation._keep(reservation.renewal, True, lambda: self._lapsed(reservation))
+        return job
+
+    def wait_for_pool(self, seconds: float, cancelled: typing.Callable[[], bool]) -> None:
+        """Waits while jobs have to wait for others. Those may need the loop to continue, hence the limit."""
+        by = _now() + seconds
+        while self._pool_is_busy() and not cancelled() and _now() < by:
+            self.bell.wait(by)
+
+    def _pool_is_busy(self) -> bool:
+        return len(self._unbegun) >= _BACKLOG and any(runner != self.looper for runner in self._running.copy().values())
+
+    def arrived(self, reservation: _Reservation) -> None:
+        """Notes that a job is about to be entered, perhaps too late."""
+        if not reservation._wanted or _runner() != self.looper:
+            if len(_POOLED) >= _POOLED_MAX:
+                _POOLED.clear()
+            _POOLED.add(reservation._object)
+
+    def began(self, reservation: _Reservation) -> None:
+        self._running[reservation] = _runner()
+        self.forget(reservation)
+
+    def ended(self, reservation: _Reservation) -> None:
+        self._running.pop(reservation, None)
+        self.bell.ring()
+
+    def forget(self, reservation: _Reservation) -> None:
+        """Notes that a job no longer waits to be entered."""
+        self._unbegun.pop(reservation, None)
+        self.bell.ring()
+
+    def _lapsed(self, reservation: _Reservation) -> None:
+        """Gives back a job that no code has begun, just before its reservation expires.
+
+        Code that has read the value may have tried the job without `with`. That must count, or a job that always
+        fails would never become a dead letter. But a job that the program keeps for a pool is merely waiting.
+        """
+        in_backlog = reservation in self._unbegun and reservation._object in _POOLED
+        if not reservation.begun and (in_backlog or not reservation.seen):
+            reservation.give_back()
+        self.forget(reservation)
