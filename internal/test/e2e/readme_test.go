@@ -101,7 +101,7 @@ func TestMigrationsPage(t *testing.T) {
 	}
 }
 
-// TestLoadPage follows the three recipes in docs/LOAD.md, while other calls arrive. The
+// TestLoadPage follows the recipes in docs/LOAD.md, while other calls arrive. The
 // page waits for the second cluster's node itself, so that node is not counted.
 func TestLoadPage(t *testing.T) {
 	if _, err := exec.LookPath("jq"); err != nil {
