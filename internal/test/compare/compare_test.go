@@ -126,6 +126,25 @@ func TestSelectTrials(t *testing.T) {
 	}
 }
 
+// In a default run, the four systems of each row of the README take their turns together, with the cluster
+// next to the single node. No cell is measured twice.
+func TestHeadlinesShareATrial(t *testing.T) {
+	all := regexp.MustCompile("")
+	trials := options{rows: all, systems: all}.selectTrials()
+	for _, h := range headlineRows {
+		found := slices.DeleteFunc(slices.Clone(trials), func(cells trial) bool {
+			return !slices.ContainsFunc(cells, func(c cell) bool { return c.isHeadline() && c.row == h.row })
+		})
+		if len(found) != 1 {
+			t.Fatalf("%s is in the trials %v, want one", h.label, found)
+		}
+		got := slices.DeleteFunc(found[0], func(c cell) bool { return !c.isHeadline() })
+		if want := each([]system{etcdDeployed, syncshDeployed, syncsh1, redis1}, h.of); !slices.Equal(got, want) {
+			t.Errorf("got the turns %v, want %v", got, want)
+		}
+	}
+}
+
 // The turns shrink so that the run ends on time. If even the shortest turns don't fit, the run takes
 // longer rather than drop a round.
 func TestRoundsShareTheTime(t *testing.T) {
@@ -133,37 +152,52 @@ func TestRoundsShareTheTime(t *testing.T) {
 		time.Sleep(seconds(l.Seconds))
 		return sample{Ops: 1, Seconds: l.Seconds}, nil
 	}
-	first, second := cell{system: syncsh1, row: row{counter, 1}}, cell{system: syncsh1, row: row{transfer, 1}}
-	for limit, want := range map[time.Duration]time.Duration{0: 6 * (turnMin + turnGap), time.Minute: time.Minute, time.Hour: 6 * (turnMax + turnGap)} {
+	inReadme, other := cell{system: syncsh1, row: row{counter, 1}}, cell{system: syncsh1, row: row{transfer, 1}}
+	for limit, want := range map[time.Duration][2]time.Duration{
+		0:                          {turnMin, turnMin},
+		36*time.Second + 6*turnGap: {9 * time.Second, 3 * time.Second},
+		time.Hour:                  {turnMax, turnMax},
+	} {
 		synctest.Test(t, func(t *testing.T) {
 			start := time.Now()
 			r := &report{options: options{rounds: 3, duration: turnMax}, samples: map[cell][]sample{}}
 			s := &schedule{report: r, clusters: []*cluster{{drivers: []driver{{system: syncsh1, run: run}}}},
-				trials: []trial{{first}, {second}}, end: start.Add(limit), awaitIdle: func(time.Duration) { time.Sleep(turnGap) }, progress: func(string) {}}
+				trials: []trial{{inReadme}, {other}}, end: start.Add(limit), awaitIdle: func(time.Duration) { time.Sleep(turnGap) }, progress: func(string) {}}
 			if err := s.run(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			if took := time.Since(start).Round(time.Millisecond); took != want || len(r.samples[second]) != 3 {
-				t.Errorf("with a limit of %v, %d rounds took %v, want 3 in %v", limit, len(r.samples[second]), took, want)
+			for i, c := range []cell{inReadme, other} {
+				got := each(r.samples[c], func(s sample) time.Duration { return seconds(s.Seconds) })
+				if !slices.Equal(got, slices.Repeat(want[i:i+1], 3)) {
+					t.Errorf("with a limit of %v, %v had the turns %v, want 3 of %v", limit, c, got, want[i])
+				}
 			}
 		})
 	}
 }
 
-// The ratio in the report must agree with the rates shown next to it. Both systems here have the
-// same rate overall, so the ratio must be 1.0, although the median of the per-round ratios is 2.
+func TestNumbersHaveTwoDigits(t *testing.T) {
+	for v, want := range map[float64]string{0.0123: "0.012", 0.1: "0.10", 0.996: "1.0", 9.96: "10", 99.6: "100", 352: "350", 88_400: "88,000"} {
+		if got := number(v); got != want {
+			t.Errorf("%v is printed as %q, want %q", v, got, want)
+		}
+	}
+}
+
+// Ratios and the marks of losses must agree with the figures shown next to them. Both systems here print the
+// same rate overall, so neither loses, although syncsh is slower in the last round and by a third digit.
 func TestRatiosAgreeWithTheFigures(t *testing.T) {
 	rounds := func(ops ...int64) []sample {
 		return each(ops, func(n int64) sample { return sample{Ops: n, Seconds: 1, P99: 0.001} })
 	}
 	r := &report{options: options{accounts: 100}, samples: map[cell][]sample{
 		{system: syncsh1, row: row{counter, 16}}: rounds(2000, 4000, 1000),
-		{system: redis1, row: row{counter, 16}}:  rounds(1000, 2000, 4000),
+		{system: redis1, row: row{counter, 16}}:  rounds(1000, 2000, 4030),
 	}, lua: map[string][]luaSample{}}
 	for _, method := range luaMethods {
 		r.lua[method] = []luaSample{{0.00104, 0.00090}, {0.00104, 0.00102}}
 	}
-	for _, want := range []string{"| counter | 16 | 2,330 (1.0) | 2,330 (1.0) |", "| counter | 16 | 1.0 |", "| `sort` | 1.0 | 0.96 | 1.0 |"} {
+	for _, want := range []string{"| counter | 16 | 2,300 (1.0) | 2,300 (1.0) |", "| `sort` | 1.0 | 0.96 | 1.0 |"} {
 		if !strings.Contains(r.markdown(), want) {
 			t.Errorf("no %q in\n%s", want, r.markdown())
 		}
@@ -174,9 +208,9 @@ func TestWriteReplacesOnlyItsPart(t *testing.T) {
 	beginMark, endMark := marks("compare")
 	dir := t.TempDir()
 	page, readme := filepath.Join(dir, "page.md"), filepath.Join(dir, "readme.md")
-	r := &report{options: options{accounts: 100, page: page, readme: readme}, samples: map[cell][]sample{}}
+	r := &report{options: options{accounts: 100, rounds: 3, page: page, readme: readme}, samples: map[cell][]sample{}}
 	r.skip(missing("etcd", "build it"))
-	for s, ops := range map[system]int64{syncshDeployed: 500, syncsh3: 1000, syncsh1: 123456, redis1: 2000} {
+	for s, ops := range map[system]int64{syncshDeployed: 500, syncsh3: 1000, syncsh1: 123456, redis1: 200_000} {
 		for _, at := range rows {
 			r.samples[cell{system: s, row: at}] = []sample{{Ops: ops, Seconds: 1, P99: 0.00025, CPU: 1.23456}}
 		}
@@ -196,12 +230,12 @@ func TestWriteReplacesOnlyItsPart(t *testing.T) {
 		page: {
 			"- etcd skipped",
 			"| read | 1,024 | 3 | 500 (0.25) |  |  |",
-			"| read | 1,024 | 1,000 (0.25) | 123,000 (0.25) | 2,000 (0.25) |",
-			"| read | 1,024 | 62 | **0.50** |",
+			"- The README's rates were each measured for about 1.0 s.",
+			"| read | 1,024 | 1,000 (0.25) | **120,000 (0.25)** | 200,000 (0.25) |",
 			"| syncsh, 1 node, HTTP | 1,000 (0.25) | 1.0 | 20 | 2.0 |",
-			"| beside a mirror | 0.0081 | 5.0 |",
+			"| beside a mirror | 0.0083 | 5.0 |",
 		},
-		readme: {"| only reads, 1,024 in flight | 500 | 123,000 | 2,000 |"},
+		readme: {"| only reads, 1,024 in flight | 500 |  |\n", "| only reads, 1,024 in flight | 120,000 | 200,000 |\n"},
 	} {
 		data, _ := os.ReadFile(file)
 		text := string(data)
@@ -270,12 +304,12 @@ func TestHeadlinesNameTheLosses(t *testing.T) {
 		options: options{accounts: 100},
 		tails:   map[system]tails{syncsh1: {noEvent: {5, 3}, backedUp: {9}, logFilled: {7}}, redis1: {noEvent: {1}, snapshotted: {20}}},
 		objects: []objectCost{{ours: 12, theirs: 4}, {ours: 18, theirs: 2}},
-		orders:  []ordersResult{{rate: 30, cpu: 1, resident: 5}, {version: "Tarantool 2.6.0", rate: 20, cpu: 2, resident: 2}},
+		orders:  []ordersResult{{rate: 30, cpu: 402, resident: 5}, {version: "Tarantool 2.6.0", rate: 20, cpu: 398, resident: 2}},
 	}
 	for _, want := range []string{
 		"3.0 to 9.0 times",
-		"1.5 times the rate of Tarantool 2.6.0",
-		"0.50 times its CPU time and 2.5 times its memory",
+		"Compared with Tarantool 2.6.0",
+		"has 1.5 times the rate, and needs the same CPU time and 2.5 times the memory",
 		"slowest write takes 9.0 ms, and that of Redis 20 ms",
 	} {
 		if !strings.Contains(r.headlines(), want) {

@@ -9,33 +9,58 @@ import (
 	"strings"
 )
 
-// headlines returns the README's figures.
+// A headline is a row of the README's tables. Its cell lacks a system.
+type headline struct {
+	label string
+	cell
+}
+
+var (
+	headlineRows = []headline{
+		{"counter, one request at a time", cell{row: row{counter, 1}}},
+		{"transfers from 50 clients", cell{setup: ownConns, row: row{transfer, 50}}},
+		{"transfers, 1,024 in flight", cell{row: row{transfer, 1024}}},
+		{"90 % reads, 1,024 in flight", cell{row: row{mostReads, 1024}}},
+		{"only reads, 1,024 in flight", cell{row: row{read, 1024}}},
+	}
+	headlineSystems = []system{syncshDeployed, etcdDeployed, syncsh1, redis1}
+)
+
+// isHeadline reports whether the README shows the cell.
+func (c cell) isHeadline() bool {
+	sameLoad := func(h headline) bool { return h.of(c.system) == c }
+	return slices.Contains(headlineSystems, c.system) && slices.ContainsFunc(headlineRows, sameLoad)
+}
+
+// headlines returns the README's figures. Clusters and single nodes have a table each, because they
+// have different numbers of connections, and so don't compare with each other.
 func (r *report) headlines() string {
 	var b strings.Builder
-	r.writeHeadlineRates(&b)
+	fmt.Fprintf(&b, "These are operations per second, with durable writes and %s accounts. All servers and their Go clients share %d cores.\n",
+		thousands(r.accounts), runtime.NumCPU())
+	deployed := fmt.Sprintf("Three nodes as deployed, with encryption and a simulated disk delay of %d ms for each sync.\n"+
+		"The 1,024 requests come from three clients, one at each node:", syncDelay.Milliseconds())
+	r.writeHeadlineRates(&b, deployed, syncshDeployed, etcdDeployed)
+	r.writeHeadlineRates(&b, "One node on a local disk, without encryption. The 1,024 requests come from one client:", syncsh1, redis1)
 	b.WriteString("\n")
 	r.writeHeadlineTails(&b)
 	r.writeHeadlineRatios(&b)
 	return strings.TrimSpace(b.String()) + "\n"
 }
 
-func (r *report) writeHeadlineRates(b *strings.Builder) {
-	single := cell{row: row{counter, 1}}
-	columns := slices.DeleteFunc([]system{syncshDeployed, etcdDeployed, syncsh1, redis1}, func(s system) bool { return r.samples[single.of(s)] == nil })
-	line := func(label string, at cell) []string {
-		return append([]string{label}, each(columns, func(s system) string { return r.figure(r.rate, at.of(s)) })...)
+func (r *report) writeHeadlineRates(b *strings.Builder, caption string, ours, theirs system) {
+	writeTable(b, caption, 1, []string{"workload", string(ours), string(theirs)}, each(headlineRows, func(h headline) []string {
+		return []string{h.label, r.figure(r.rate, h.of(ours)), r.figure(r.rate, h.of(theirs))}
+	}))
+}
+
+// multiple puts the ratio of two figures into the words that precede a noun: "1.9 times the" or "the same".
+func multiple(ours, theirs float64) string {
+	factor := ratio(ours, theirs)
+	if printed(factor) == 1 {
+		return "the same"
 	}
-	caption := fmt.Sprintf("Operations per second, with durable writes and %s accounts. *As deployed* means three nodes with encryption, clients at\n"+
-		"every node, and a simulated disk delay of %d ms for each sync. The single nodes have a local disk and no encryption.\n"+
-		"All servers and their Go clients share %d cores.", number(float64(r.accounts)), syncDelay.Milliseconds(), runtime.NumCPU())
-	writeTable(b, caption, 1,
-		append([]string{"workload"}, each(columns, func(s system) string { return string(s) })...), [][]string{
-			line("counter, one request at a time", single),
-			line("transfers from 50 clients", cell{setup: ownConns, row: row{transfer, 50}}),
-			line("transfers, 1,024 in flight", cell{row: row{transfer, 1024}}),
-			line("90 % reads, 1,024 in flight", cell{row: row{mostReads, 1024}}),
-			line("only reads, 1,024 in flight", cell{row: row{read, 1024}}),
-		})
+	return number(factor) + " times the"
 }
 
 // writeHeadlineTails quotes each system's slowest write. A percentile of all rows together would
@@ -53,8 +78,8 @@ func (r *report) writeHeadlineTails(b *strings.Builder) {
 func (r *report) writeHeadlineRatios(b *strings.Builder) {
 	if r.orders != nil {
 		ours, theirs := r.orders[0], r.orders[1]
-		fmt.Fprintf(b, "- On [order entry](examples/orders/), one node has %s times the rate of %s, and needs %s times its CPU time and %s times its memory.\n",
-			number(ratio(ours.rate, theirs.rate)), theirs.version, number(ratio(ours.cpu, theirs.cpu)), number(ratio(ours.resident, theirs.resident)))
+		fmt.Fprintf(b, "- Compared with %s on [order entry](examples/orders/), one node has %s rate, and needs %s CPU time and %s memory.\n",
+			theirs.version, multiple(ours.rate, theirs.rate), multiple(ours.cpu, theirs.cpu), multiple(ours.resident, theirs.resident))
 		b.WriteString("  The workload is derived from TPC-C, but these are not TPC-C results.\n")
 	}
 	if r.objects != nil {

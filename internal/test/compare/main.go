@@ -1,11 +1,5 @@
 //go:build linux
 
-// Command compare benchmarks syncsh against Redis, Tarantool, etcd, PySyncObj and Lua 5.1 on one host,
-// and rewrites the results in README.md and in docs/BENCHMARKS.md, which explains the
-// method. Run it with "make compare". With -overload, as in "make overload", it instead
-// measures how one node behaves beyond its capacity.
-//
-// It is a separate module so that the peers' clients are not dependencies of syncsh.
 package main
 
 import (
@@ -80,7 +74,7 @@ func main() {
 	flag.IntVar(&o.accounts, "accounts", 1_000_000, "number of accounts and of records")
 	flag.IntVar(&o.rounds, "rounds", 3, "number of rounds that measure every row")
 	flag.DurationVar(&o.duration, "duration", turnMax, "longest duration of a measurement")
-	flag.DurationVar(&o.limit, "time", 12*time.Minute, "time from the start by which measurements end; the rows of throughput share what the other tables leave")
+	flag.DurationVar(&o.limit, "time", 19*time.Minute, "time from the start by which measurements end; the rows of throughput share what the other tables leave")
 	flag.DurationVar(&o.rest, "rest", 12*time.Second, "time from the last update of the records until memory counts as at rest")
 	flag.BoolVar(&o.overload, "overload", false, "run the overload benchmark, whose rows are loads such as '10' and whose systems are clients")
 	flag.IntVar(&o.loops, "loops", 1_000_000, "iterations of the overload benchmark's slow method")

@@ -31,9 +31,6 @@ const (
 // systems lists each syncsh configuration, followed by the most similar other system.
 var systems = []system{syncsh3, etcd3, syncsh1, redis1, syncshPython, pySyncObj3}
 
-// matchups are the pairs whose ratio is reported.
-var matchups = [][2]system{{syncsh3, etcd3}, {syncsh1, redis1}, {syncsh3, redis1}, {syncshPython, pySyncObj3}}
-
 const chartFile = "compare.svg"
 
 // marks returns the lines that enclose the part of a page that a make target writes.
@@ -46,7 +43,6 @@ type report struct {
 	host     string
 	versions []string
 	skipped  []string
-	turns    []float64      // the duration of each trial's turns, in seconds
 	orders   []ordersResult // of syncsh and Tarantool
 	records  map[*dataset]map[system]recordsResult
 	tails    map[system]tails
@@ -110,14 +106,11 @@ func (r *report) markdown() string {
 		}
 	}
 	fmt.Fprintf(&b, "- Host: %s.\n- Versions: %s.\n", r.host, strings.Join(versions, ", "))
-	fmt.Fprintf(&b, "- Run: %s, %s accounts, rounds: %d.", time.Now().Format(time.DateOnly), number(float64(r.accounts)), r.rounds)
-	if len(r.turns) > 0 {
-		fmt.Fprintf(&b, " A turn lasted about %s s.", number(median(r.turns)))
-	}
-	if noise := each(slices.Collect(maps.Keys(r.samples)), r.noise); len(noise) > 0 && r.rounds > 1 {
-		fmt.Fprintf(&b, " A cell's standard error is typically %.0f %%, at most %.0f %%.", 100*median(noise), 100*slices.Max(noise))
-	}
+	fmt.Fprintf(&b, "- Run: %s, %s accounts, rounds: %d.", time.Now().Format(time.DateOnly), thousands(r.accounts), r.rounds)
 	b.WriteString("\n")
+	cells := slices.Collect(maps.Keys(r.samples))
+	r.writeSteadiness(&b, "The README's rates", slices.DeleteFunc(slices.Clone(cells), func(c cell) bool { return !c.isHeadline() }))
+	r.writeSteadiness(&b, "The other rates", slices.DeleteFunc(cells, cell.isHeadline))
 	for _, line := range r.skipped {
 		fmt.Fprintf(&b, "- %s.\n", line)
 	}
@@ -126,7 +119,6 @@ func (r *report) markdown() string {
 		fmt.Fprintf(&b, "\n![Operations per second by workload and system](%s)\n", chartFile)
 	}
 	r.writeRates(&b)
-	r.writeRatios(&b)
 	r.writeConnections(&b)
 	r.writeObservers(&b)
 	r.writeOrders(&b)
@@ -135,6 +127,17 @@ func (r *report) markdown() string {
 	r.writeObjects(&b)
 	r.writeLua(&b)
 	return b.String()
+}
+
+// writeSteadiness writes an item of a list that says how long some cells were measured, and how much their rounds differed.
+func (r *report) writeSteadiness(b *strings.Builder, subject string, cells []cell) {
+	if len(cells) == 0 || r.rounds < 2 {
+		return
+	}
+	durations := each(cells, func(c cell) float64 { return r.total(c).Seconds })
+	noise := each(cells, r.noise)
+	fmt.Fprintf(b, "- %s were each measured for about %s s. Their standard error is typically %.0f %%, at most %.0f %%.\n",
+		subject, number(median(durations)), 100*median(noise), 100*slices.Max(noise))
 }
 
 // writeTable writes a caption and a table of figures. It omits lines in which all but the
@@ -148,17 +151,6 @@ func writeTable(b *strings.Builder, caption string, labels int, head []string, l
 	for _, line := range lines {
 		fmt.Fprintf(b, "| %s |\n", strings.Join(line, " | "))
 	}
-}
-
-// writeGrid writes a table with a line for each row.
-func writeGrid(b *strings.Builder, caption string, columns []string, value func(column int, at row) string) {
-	writeTable(b, caption, 2, append([]string{"workload", "in flight"}, columns...), each(rows, func(at row) []string {
-		line := []string{string(at.workload), thousands(at.inFlight)}
-		for i := range columns {
-			line = append(line, value(i, at))
-		}
-		return line
-	}))
 }
 
 // figure formats a figure of a cell, or returns "" if the cell was not measured.
@@ -199,23 +191,32 @@ func printed(v float64) float64 {
 }
 
 func (r *report) writeRates(b *strings.Builder) {
+	const caption = "On the host's own disk, without encryption. Operations per second, with the 99th percentile of latency in milliseconds.\n" +
+		"**Bold** marks where syncsh has a lower rate than the system to its right:"
 	columns := slices.DeleteFunc(slices.Clone(systems), func(s system) bool { return !r.measured(s) })
-	writeGrid(b, "On the host's own disk, without encryption. Operations per second, with the 99th percentile of latency in milliseconds:",
-		each(columns, func(s system) string { return string(s) }),
-		func(i int, at row) string { return r.rateAndLatency(cell{system: columns[i], row: at}) })
+	head := append([]string{"workload", "in flight"}, each(columns, func(s system) string { return string(s) })...)
+	writeTable(b, caption, 2, head, each(rows, func(at row) []string {
+		line := []string{string(at.workload), thousands(at.inFlight)}
+		for _, s := range columns {
+			c := cell{system: s, row: at}
+			text := r.rateAndLatency(c)
+			if r.loses(c) {
+				text = "**" + text + "**"
+			}
+			line = append(line, text)
+		}
+		return line
+	}))
 }
 
-func (r *report) writeRatios(b *strings.Builder) {
-	pairs := slices.DeleteFunc(slices.Clone(matchups), func(p [2]system) bool { return !r.measured(p[0]) || !r.measured(p[1]) })
-	writeGrid(b, "Throughput of syncsh relative to each peer. **Bold** marks where syncsh loses:",
-		each(pairs, func(p [2]system) string { return string(p[0] + " ÷ " + p[1]) }),
-		func(i int, at row) string {
-			text := r.relative(r.rate, cell{system: pairs[i][0], row: at}, cell{system: pairs[i][1], row: at})
-			if strings.HasPrefix(text, "0") {
-				return "**" + text + "**"
-			}
-			return text
-		})
+// loses reports whether a cell of the main table is syncsh's, and shows a lower rate than its peer's.
+func (r *report) loses(c cell) bool {
+	i := slices.Index(systems, c.system)
+	if i%2 == 1 {
+		return false
+	}
+	peer := c.of(systems[i+1])
+	return r.samples[c] != nil && r.samples[peer] != nil && printed(r.rate(c)) < printed(r.rate(peer))
 }
 
 func (r *report) writeConnections(b *strings.Builder) {
@@ -323,14 +324,14 @@ func replaceGenerated(page, target, part string) error {
 	return os.WriteFile(page, []byte(before+beginMark+"\n"+part+"\n"+endMark+after), 0o644)
 }
 
-// number formats v > 0 with two significant digits, or with three if v >= 100.
+// number formats v > 0 with two significant digits. The noise of a measurement hides a third.
 func number(v float64) string {
-	exponent := int(math.Floor(math.Log10(v)))
-	if exponent < 2 {
-		return strconv.FormatFloat(v, 'f', 1-exponent, 64)
+	rounded, _ := strconv.ParseFloat(strconv.FormatFloat(v, 'e', 1, 64), 64) // FormatFloat's result is valid
+	if rounded >= 10 {
+		return thousands(int(rounded))
 	}
-	unit := math.Pow10(exponent - 2)
-	return thousands(int(math.Round(v/unit) * unit))
+	exponent := int(math.Floor(math.Log10(rounded)))
+	return strconv.FormatFloat(rounded, 'f', 1-exponent, 64)
 }
 
 func thousands(n int) string {

@@ -17,6 +17,8 @@ const (
 	turnMin = 2 * time.Second
 	// turnGap is about how long it takes to end one measurement and start the next.
 	turnGap = 400 * time.Millisecond
+	// headlineWeight is how many times longer the turns of the README's rows are than the others.
+	headlineWeight = 3
 )
 
 // A row is a line of the main tables.
@@ -29,7 +31,7 @@ var (
 	inFlight = []int{1, 16, 1024}
 	rows     = slices.Concat(rowsOf(counter), []row{{transfer, 1024}, {halfReads, 1024}, {mostReads, 1024}}, rowsOf(read), []row{{localRead, 1}})
 
-	publishedRows = []row{{counter, 1}, {transfer, 1024}, {halfReads, 1024}, {mostReads, 1024}, {read, 1024}, {read, 1}}
+	publishedRows = []row{{counter, 1}, {transfer, 1024}, {mostReads, 1024}, {read, 1024}, {read, 1}}
 )
 
 func rowsOf(w workload) []row { return each(inFlight, func(n int) row { return row{w, n} }) }
@@ -49,6 +51,14 @@ func (c cell) String() string { return fmt.Sprintf("%s: %v %s", c.system, c.row,
 // A trial is a group of cells that are compared with each other. They always run in turns,
 // so that a drift in the host's speed affects them equally.
 type trial []cell
+
+// weight returns the share of the time that each of the trial's turns gets.
+func (t trial) weight() int {
+	if slices.ContainsFunc(t, cell.isHeadline) {
+		return headlineWeight
+	}
+	return 1
+}
 
 var (
 	connectionsTrial = trial{{syncsh1, ownConns, row{transfer, 50}}, {syncsh1, overHTTP, row{transfer, 50}}, {redis1, ownConns, row{transfer, 50}}}
@@ -80,7 +90,24 @@ func (o options) selectTrials() (trials []trial) {
 	}
 	add("connections", connectionsTrial)
 	for _, c := range deployedLoads {
-		add("deployed", trial{c.of(syncshDeployed), c.of(etcdDeployed)})
+		add("deployed", trial{c.of(etcdDeployed), c.of(syncshDeployed)})
+	}
+	return joinHeadlines(trials)
+}
+
+// joinHeadlines makes one trial of each row of the README. Readers compare its cluster with its single
+// node too, so those two take consecutive turns.
+func joinHeadlines(trials []trial) []trial {
+	indexOf := func(c cell) int {
+		return slices.IndexFunc(trials, func(t trial) bool { return slices.Contains(t, c) })
+	}
+	for _, h := range headlineRows {
+		deployed := indexOf(h.of(syncshDeployed))
+		single := indexOf(h.of(syncsh1))
+		if deployed >= 0 && single >= 0 {
+			trials[single] = slices.Concat(trials[deployed], trials[single])
+			trials = slices.Delete(trials, deployed, deployed+1)
+		}
 	}
 	return trials
 }
@@ -99,15 +126,20 @@ type schedule struct {
 // completed even if that exceeds the time limit.
 func (s *schedule) run(ctx context.Context) error {
 	turnsLeft := s.rounds * len(slices.Concat(s.trials...))
+	weightLeft := 0
+	for _, t := range s.trials {
+		weightLeft += s.rounds * len(t) * t.weight()
+	}
 	for round := 0; turnsLeft > 0; round++ {
 		for _, t := range s.trials {
-			share := time.Until(s.end)/time.Duration(turnsLeft) - turnGap
+			timeLeft := time.Until(s.end) - time.Duration(turnsLeft)*turnGap
+			share := timeLeft * time.Duration(t.weight()) / time.Duration(weightLeft)
 			turn := min(max(share, turnMin), s.duration)
 			if err := s.measure(ctx, inTurns(t, round), turn); err != nil {
 				return err
 			}
-			s.turns = append(s.turns, turn.Seconds())
 			turnsLeft -= len(t)
+			weightLeft -= len(t) * t.weight()
 		}
 		s.progress(fmt.Sprint("finished round ", round+1))
 	}
