@@ -396,7 +396,7 @@ func TestDropAll(t *testing.T) {
 	r.expect("usage", fmt.Sprint(restored(t, r.m).Usage().Bytes), "0")
 }
 
-// BenchmarkLoadTimers measures the pause of a commit for each timer: docs/BENCHMARKS.md has the figures.
+// BenchmarkLoadTimers measures the pause of a commit for each timer.
 func BenchmarkLoadTimers(b *testing.B) {
 	for _, timers := range []int{1000, 10_000, 100_000} {
 		for _, kind := range []string{"new", "replace"} {

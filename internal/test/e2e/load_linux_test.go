@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// BenchmarkLoadAgainstImport measures the figures of docs/BENCHMARKS.md. It puts the same b.N records into
+// BenchmarkLoadAgainstImport compares the two ways to fill an object. It puts the same b.N records into
 // two new durable clusters of three nodes, with import and with load, while a neighbour makes calls.
 func BenchmarkLoadAgainstImport(b *testing.B) {
 	const script = `local Users, Neighbour = object "users", object "neighbour"
