@@ -142,7 +142,7 @@ func TestUndoEqualsACleanCluster(t *testing.T) {
 				}
 				return
 			}
-			if len(report.Differences)+report.Duplicates > 0 { // there was nothing to repair, or a call was left out
+			if report.Duplicates > 0 { // the other cluster has run them
 				return
 			}
 			if report.Index != 0 {

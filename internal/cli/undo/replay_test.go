@@ -30,6 +30,7 @@ function Bank.replicated:topup(id, who, n)
   if not self.seen[id] then self.seen[id] = true self:add(who, n) end
 end
 function Bank.replicated:counted(...) self.calls = self.calls + 1 self:topup(...) end
+function Bank.replicated:stamped(...) self.calls = index() self:topup(...) end
 function Bank.replicated:stamp(id)
   local session, user = caller()
   self.bills[id] = {index(), now(), random(1e9), session, user or "", after(1000, "add", "bob", 0)}
@@ -115,6 +116,11 @@ func TestLaterCalls(t *testing.T) {
 			bad := s.call("bank:counted", "p1", "ann", 500)
 			s.call("bank:counted", "p1", "ann", 500)
 			s.expectFindings(s.expectRefusal(s.options(bad), "not confirmed").Differences, "repeats bank:counted")
+		}},
+		{"need consent although they leave nothing to repair", func(s *scene) {
+			bad := s.call("bank:stamped", "p1", "ann", 500)
+			s.call("bank:stamped", "p1", "ann", 500)
+			s.expectDifference(s.options(bad), "repeats bank:stamped")
 		}},
 		{"run once although they were retried", func(s *scene) {
 			bad := s.call("bank:add", "ann", 500)

@@ -99,8 +99,11 @@ func (u *run) repair(ctx context.Context) (*undo.Plan, error) {
 	}
 	u.showChanges(plan)
 	u.showDifferences()
-	if u.DryRun || plan.Empty() {
+	if u.DryRun || plan.Empty() && u.replay.Undone {
 		return plan, nil
+	}
+	if plan.Empty() { // a difference may be the reason, such as a duplicate that repeats the mistake
+		return plan, u.confirm()
 	}
 	var lost *lostError
 	for range attemptsMax {
@@ -159,11 +162,13 @@ func (u *run) attempt(ctx context.Context) (*undo.Plan, error) {
 		return nil, err
 	}
 	plan, err := u.plan()
-	if err != nil || plan.Empty() {
+	switch {
+	case err != nil, plan.Empty() && u.replay.Undone:
 		return plan, err
-	}
-	if u.needsConfirmation() {
+	case u.needsConfirmation():
 		return nil, &lostError{errors.New("a new call would have gone differently without the mistake")}
+	case plan.Empty():
+		return plan, nil
 	}
 	result, err := u.holder.Exec(ctx, plan.Source, plan.Args)
 	switch code := client.CodeOf(err); {

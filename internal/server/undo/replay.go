@@ -19,6 +19,8 @@ type Replay struct {
 	// Duplicates counts the calls that were identical to the mistake and changed nothing. They are
 	// left out too, since they would otherwise make the mistake again.
 	Duplicates int
+	// Undone is set once the replay has passed an undo of the same indexes.
+	Undone bool
 
 	mistake     *Mistake
 	real, ideal *luafsm.Tracer
@@ -112,6 +114,7 @@ func (r *Replay) follow(s *step) error {
 		if err := r.mistake.checkCovers(index, earlier); err != nil {
 			return err
 		}
+		r.Undone = r.Undone || slices.Equal(earlier.Indexes, r.mistake.name.Indexes)
 		return r.settle(s)
 	case s.Kind == command.Call, s.Kind == command.Exec:
 		return r.followCall(s)
