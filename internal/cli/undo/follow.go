@@ -136,7 +136,7 @@ func (u *run) replayTo(ctx context.Context, at hold.Position) error {
 		case time.Since(advanced) > lagMax:
 			return fmt.Errorf("the log in %s ends at index %d, and the cluster's at %d; %s", u.Data, u.replay.Index(), at.Index, useAnother)
 		case u.replay.Index() < at.Index:
-			time.Sleep(pollEvery)
+			time.Sleep(max(pollEvery, time.Since(advanced)/10))
 		}
 	}
 	if u.replay.Digest() != at.Digest {

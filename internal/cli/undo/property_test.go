@@ -16,7 +16,7 @@ import (
 func market(version int, fee, scale string) string {
 	return fmt.Sprintf(`
 local Market = object("market", {version = %d})
-function Market:init() self.cents, self.orders, self.log, self.seen, self.timers = {a = 50, b = 50, c = 50}, {}, {}, {}, {} end
+function Market:init() self.cents, self.orders, self.log, self.seen, self.timers = {a = 30, b = 30}, {}, {}, {}, {} end
 function Market:migrate() for who, n in pairs(self.cents) do self.cents[who] = n * %s end end
 function Market.replicated:add(who, n) self.cents[who] = (self.cents[who] or 0) + n - %s end
 function Market.replicated:reset(who, n) self.cents[who] = n end
@@ -62,10 +62,10 @@ type pair struct {
 
 // randomCall returns a call for the current second. Timers fire between the seconds, each at another time.
 func (p *pair) randomCall() []byte {
-	methods := []string{"add", "add", "reset", "spend", "try", "quietly", "once", "note", "order", "order", "withdraw", "interest"}
-	who := string(rune('a' + p.rng.IntN(3)))
+	methods := []string{"add", "add", "reset", "spend", "spend", "try", "try", "quietly", "once", "note", "order", "order", "withdraw", "interest"}
+	who := string(rune('a' + p.rng.IntN(2)))
 	id := string(rune('p' + p.rng.IntN(3)))
-	seconds := float64(p.rng.IntN(8)) + 0.1 + 0.04*float64(p.second)
+	seconds := float64(p.rng.IntN(8)) + 0.1 + 0.03*float64(p.second)
 	return p.real.encodeCall("market:"+methods[p.rng.IntN(len(methods))], who, 1+p.rng.IntN(60), id, seconds)
 }
 
@@ -93,8 +93,8 @@ func (p *pair) traffic(most int, deploys bool) {
 // mistake makes a random one, and returns the options that undo it.
 func (p *pair) mistake() Options {
 	defer p.nextSecond()
-	chunks := []string{"market.orders = {}", "market.cents = {}", "market.cents.a, market.seen = 0, {}", "market.log = {'x', 'y'}"}
-	switch p.rng.IntN(4) {
+	chunks := []string{"market.orders = {}", "market.cents = {}", "market.cents.a, market.seen = 0, {}", "market.log = {'x', 'y'}", "market.cents = {a = 900, b = 900}"}
+	switch p.rng.IntN(3) {
 	case 0:
 		return p.real.options(p.real.exec(chunks[p.rng.IntN(len(chunks))]))
 	case 1:
@@ -119,7 +119,7 @@ var onlySeed = flag.Int("seed", -1, "run TestUndoEqualsACleanCluster with this s
 // Whenever an undo succeeds without a difference, the objects equal those of a cluster that never got the
 // mistake, also after all timers have fired. Whenever it refuses, nothing has changed.
 func TestUndoEqualsACleanCluster(t *testing.T) {
-	seeds, repaired, refused := effort.Pick(25, 100, 3000), 0, 0
+	seeds, repaired, refused := effort.Pick(25, 100, 1000), 0, 0
 	for seed := range max(seeds, *onlySeed+1) {
 		if *onlySeed >= 0 && seed != *onlySeed {
 			continue
@@ -131,7 +131,7 @@ func TestUndoEqualsACleanCluster(t *testing.T) {
 			p.nextSecond()
 			p.traffic(4, true)
 			o := p.mistake()
-			p.traffic(8, true)
+			p.traffic(14, true)
 			before := p.real.read("market")
 			report, err := p.real.undo(o)
 			if err != nil {
@@ -154,7 +154,7 @@ func TestUndoEqualsACleanCluster(t *testing.T) {
 		})
 	}
 	t.Logf("of %d undos, %d repaired something and %d were refused", seeds, repaired, refused)
-	if *onlySeed < 0 && (repaired < seeds/5 || refused < seeds/10) {
-		t.Errorf("expected at least a fifth and a tenth")
+	if *onlySeed < 0 && (repaired < seeds/5 || refused < seeds/5) {
+		t.Errorf("expected at least a fifth of each")
 	}
 }

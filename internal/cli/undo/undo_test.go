@@ -6,10 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"github.com/syncsh/syncsh/client"
@@ -231,6 +234,37 @@ func TestUnusableHistory(t *testing.T) {
 			o.FS = o.FS.(*persist.MemFS).Clone()
 			s.call("bank:add", "ann", 1)
 			s.expectRefusal(o, "a running node that keeps up")
+		}},
+		{"whose last entries the cluster doesn't have", func(s *scene) {
+			o := s.options(s.call("bank:add", "ann", 500))
+			s.Nodes[0].Kill()
+			stopped := o.FS.(*persist.MemFS)
+			// A node looks for its identity on the real file system, before it reads it from its own.
+			s.t.Chdir(s.t.TempDir())
+			s.must(os.CopyFS(o.Data, fstest.MapFS{persist.IdentityFile: {}}))
+			continueWith := func(cents int) persist.FS {
+				s.Configs[0].FS = stopped.Clone()
+				s.Restart(0)
+				s.AwaitHealthy()
+				s.client = s.Dial(client.Config{})
+				s.call("bank:add", "ann", cents)
+				return s.Configs[0].FS
+			}
+			o.FS = continueWith(1)
+			continueWith(2)
+			s.expectRefusal(o, "does not give the cluster's state")
+		}},
+		{"with a gap", func(s *scene) {
+			o := s.options(s.call("bank:add", "ann", 500))
+			for range 16 {
+				s.call("bank:add", "ann", 1, strings.Repeat("x", 700<<10))
+			}
+			o.FS = o.FS.(*persist.MemFS).Clone()
+			names, err := o.FS.List(o.Data)
+			s.must(err)
+			segments := slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, ".wal") })
+			s.must(o.FS.Remove(o.Data + "/" + segments[1]))
+			s.expectRefusal(o, "are missing")
 		}},
 		{"with a load", func(s *scene) {
 			o := s.options(s.call("bank:add", "ann", 500))
