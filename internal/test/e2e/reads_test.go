@@ -96,9 +96,22 @@ func TestClientsReadModes(t *testing.T) {
 	}
 	check("misuse stale -", "bad_argument", "stale")
 	check("mirror stale -", "written", "")
-	check("consume stale -", "job", "linearizable")
 	check("local stale -", "stale", "")
 	check("local weak -", "invalid", "")
+
+	for _, p := range programs {
+		p.sendLine("consume stale -")
+		modes := ""
+		c.await("a query of an idle worker", func() bool {
+			modes = recorder.take()
+			return modes != ""
+		})
+		c.syncsh("call", "queue", "put", "job", "-c", c.connect())
+		if got := p.readLine(); got != "job" || modes != "linearizable" {
+			t.Errorf("%s: a worker got %q with the modes %q, want a job with linearizable", p.name, got, modes)
+		}
+		recorder.take() // it may have made further queries
+	}
 
 	c.nodes[1].Kill()
 	c.nodes[2].Kill()

@@ -3,7 +3,6 @@
 import asyncio
 import os
 import sys
-import threading
 
 from syncsh import AsyncKv, Cluster, Kv, LocalNode, Queue, SyncshError
 
@@ -32,12 +31,8 @@ def mirror(options):
 
 
 def consume(options):
-    """An idle worker queries the queue when it is woken."""
-    with Cluster(timeout=60, **options) as cluster:
-        queue = Queue(cluster)
-        threading.Timer(0.5, queue.put, ["job"]).start()
-        with next(iter(queue.consume())) as job:
-            return job.value
+    with Cluster(timeout=60, **options) as cluster, next(iter(Queue(cluster).consume())) as job:
+        return job.value
 
 
 def local(options):

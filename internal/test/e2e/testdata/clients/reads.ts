@@ -24,10 +24,8 @@ const actions: Record<string, (options: Options) => Promise<unknown>> = {
     return value;
   },
 
-  // An idle worker queries the queue when it is woken.
   async consume(options) {
     const queue = new Queue(new Cluster(undefined, options)), done = new AbortController();
-    setTimeout(() => void queue.put("job"), 500);
     await queue.consume((job) => done.abort(job.value), { signal: done.signal });
     return done.signal.reason;
   },
