@@ -158,10 +158,33 @@ func TestDocumentRunner(t *testing.T) {
 		{"a\nb\n", []string{"a"}, false},
 		{"a\n", nil, false},
 		{"axb\n", []string{"a.b"}, false},
+		{"11  2031-01-02T03:04:05.678Z  session 00000009682c48ea  a:b(1)\n", []string{"9   2026-03-02T09:15:04.211Z  session 001075e28b2f2a44  a:b(1)"}, true},
+		{"11  2031-01-02T03:04:05.678Z  ann  a:b(2)\n", []string{"9   2026-03-02T09:15:04.211Z  ann  a:b(1)"}, false},
+		{"11  2031-01-02T03:04:05.678Z  ben  a:b(1)\n", []string{"9   2026-03-02T09:15:04.211Z  ann  a:b(1)"}, false},
+		{"3 calls from index 0 to 14\n", []string{"3 calls from index 0 to 12"}, true},
+		{"4 calls from index 0 to 12\n", []string{"3 calls from index 0 to 12"}, false},
+		{"17 a.b = 1\n", []string{"9 a.b = 1"}, true},
+		{"{\"index\":17,\"result\":1}\n", []string{`{"index":9,"result":1}`}, true},
+		{"17\n", []string{"9"}, false},
+		{"1\t7\n", []string{"2\t7"}, false},
 	} {
 		if matches(k.got, k.want) != k.ok {
 			t.Errorf("%q as %q: want %v", k.got, k.want, k.ok)
 		}
+	}
+	var indexes logIndexes
+	indexes.match("repaired at index 11\n", []string{"repaired at index 9"})
+	for command, want := range map[string]string{
+		"syncsh undo 9 8 --fix 9":    "syncsh undo 11 8 --fix 11",
+		"syncsh load --at=9 -n 9":    "syncsh load --at=11 -n 9",
+		"syncsh call credit spend 9": "syncsh call credit spend 9",
+	} {
+		if got := indexes.translate(command); got != want {
+			t.Errorf("%s is run as %s, want %s", command, got, want)
+		}
+	}
+	if hidden := parsePage("<!--\n```console\n$ one\n```\n-->\n"); len(hidden) != 2 || hidden[1].command != "one" {
+		t.Errorf("a block inside a comment is parsed as %+v", hidden)
 	}
 	steps := parsePage("text\n```console\n$ one\nout\n$ two\n> typed\n> more\nout\n```\n$ no\n```console ann\n> a\nb\n> c\n```\n```lua\n-- x.lua\n> z\n```\n")
 	want := []step{
