@@ -221,7 +221,7 @@ func TestLateReportsAreNoSlowClocks(t *testing.T) {
 				t.Errorf("delay %d ms, busy %v: the log clock lags by %d ms", delayMs, busy, lag)
 			}
 			alarm := o.r.ClockSkew()
-			if delayMs > skewAlarmMs != strings.HasSuffix(alarm, "or its reports are delayed") {
+			if (delayMs > skewAlarmMs) != strings.HasSuffix(alarm, "or its reports are delayed") {
 				t.Errorf("delay %d ms, busy %v: the alarm is %q", delayMs, busy, alarm)
 			}
 		}
