@@ -200,8 +200,9 @@ func TestConsumeStopsAfterRunningJobs(t *testing.T) {
 			time.Sleep(time.Minute)
 			return ctx.Err()
 		})
-		if sizes := fmt.Sprint(call(t, c, "queue", "qsize")); err != nil || sizes != "[2 0 0]" {
-			t.Errorf("got %v and the sizes %s, want no error and two ready jobs", err, sizes)
+		sizes, _ := c.Query(t.Context(), "queue", "qsize")
+		if err != nil || fmt.Sprint(sizes) != "[2 0 0]" {
+			t.Errorf("got %v and the sizes %v, want no error and two ready jobs", err, sizes)
 		}
 	})
 }
