@@ -235,6 +235,13 @@ func newPageWithInstalledBinary(t *testing.T, file, binDir string) *page {
 func runREADMESession(t *testing.T, binDir string) {
 	t.Helper()
 	p := newPageWithInstalledBinary(t, "README.md", binDir)
+	examples, err := filepath.Abs("../../../examples")
+	if err == nil {
+		err = os.Symlink(examples, filepath.Join(p.dir, "examples"))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
 	checkedOutput := false
 	for _, s := range parsePage(mustReadFile(t, "../../../README.md")) {
 		// A step without a command marks the start of a new code block. The test is done at that
@@ -244,6 +251,9 @@ func runREADMESession(t *testing.T, binDir string) {
 		}
 		if s.kind == "repl" {
 			s.kind, s.command = "console", "syncsh"
+		}
+		if s.command == "make run" {
+			s.command = makeRunCommand(t)
 		}
 		s.command = strings.ReplaceAll(s.command, "bin/syncsh", "syncsh")
 		if p.runStep(s) && s.command != "" && len(s.want) > 0 {

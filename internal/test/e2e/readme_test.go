@@ -7,26 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
-
-	"github.com/syncsh/syncsh/internal/test/effort"
 )
-
-// TestReadme runs the commands in README.md exactly as written. make test stops before Python.
-func TestReadme(t *testing.T) {
-	t.Parallel()
-	if steps, nodes := runDocument(t, "README.md"); !t.Failed() && (steps < 25 || nodes != effort.Pick(5, 8, 8)) {
-		t.Errorf("%d steps and %d nodes: are the blocks not recognised?", steps, nodes)
-	}
-}
-
-// A reader who follows docs/TUTORIAL.md literally sees the output that it
-// shows.
-func TestTutorial(t *testing.T) {
-	t.Parallel()
-	if steps, nodes := runDocument(t, "docs/TUTORIAL.md"); !t.Failed() && (steps < 20 || nodes < 7) {
-		t.Errorf("%d steps and %d nodes: are the blocks not recognised?", steps, nodes)
-	}
-}
 
 // TestREPLPage runs the examples in docs/REPL.md.
 func TestREPLPage(t *testing.T) {

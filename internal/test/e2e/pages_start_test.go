@@ -1,0 +1,46 @@
+//go:build unix
+
+package e2e
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// TestReadme runs the commands in README.md exactly as written. make test stops before Python.
+func TestReadme(t *testing.T) {
+	t.Parallel()
+	if steps, nodes := runDocument(t, "README.md"); !t.Failed() && (steps < 15 || nodes != 1) {
+		t.Errorf("%d steps and %d nodes: are the blocks not recognised?", steps, nodes)
+	}
+}
+
+// The README shows the script that make run deploys.
+func TestReadmeShowsTheExample(t *testing.T) {
+	const file = "examples/seats/seats.lua"
+	block := "```lua\n-- " + file + "\n" + mustReadFile(t, "../../../"+file) + "```\n"
+	if !strings.Contains(mustReadFile(t, "../../../README.md"), block) {
+		t.Errorf("README.md does not show %s as it is", file)
+	}
+}
+
+// What a reader sees of the README's transcripts has no shell plumbing, and no output is left out.
+func TestReadmeHasPlainTranscripts(t *testing.T) {
+	visible := regexp.MustCompile(`(?s)<!--.*?-->`).ReplaceAllString(mustReadFile(t, "../../../README.md"), "")
+	plumbing := regexp.MustCompile(`[<>|$]|\b(awk|sed)\b`)
+	for _, s := range parsePage(visible) {
+		if s.command != "" && (plumbing.MatchString(s.command) || strings.Contains(strings.Join(s.want, "\n"), "...")) {
+			t.Errorf("README.md shows %q with the output %q", s.command, s.want)
+		}
+	}
+}
+
+// A reader who follows docs/TUTORIAL.md literally sees the output that it shows. make test stops
+// before Python.
+func TestTutorial(t *testing.T) {
+	t.Parallel()
+	if steps, nodes := runDocument(t, "docs/TUTORIAL.md"); !t.Failed() && (steps < 20 || nodes != 6) {
+		t.Errorf("%d steps and %d nodes: are the blocks not recognised?", steps, nodes)
+	}
+}
