@@ -9,9 +9,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/cli/importexport"
 	"github.com/syncsh/syncsh/internal/cli/scan"
 	"github.com/syncsh/syncsh/internal/cli/shell"
-	"github.com/syncsh/syncsh/internal/cli/transfer"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/diag"
@@ -38,11 +38,11 @@ that would run as a formula. 'syncsh import --apostrophes strip' removes it.`,
 	f := addClientFlags(cmd, readFlags)
 	policy := addIgnoreFlag(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
-		var x transfer.Export
+		var x importexport.Export
 		write := x.JSONLines
-		if format == transfer.CSV && !f.json {
+		if format == importexport.CSV && !f.json {
 			write = x.CSV
-		} else if format != transfer.JSONLines {
+		} else if format != importexport.JSONLines {
 			return usage("--format %s: expected jsonl or csv (csv can't be combined with --json)", format)
 		}
 		if x.Object, x.Path, err = shell.StatePath(args[0]); err != nil {
@@ -69,7 +69,7 @@ that would run as a formula. 'syncsh import --apostrophes strip' removes it.`,
 				}
 			}
 			switch {
-			case errors.Is(err, transfer.ErrNoTable):
+			case errors.Is(err, importexport.ErrNoTable):
 				return fmt.Errorf("%s %w; use 'syncsh eval' to print other values", args[0], err)
 			case err == nil && f.json:
 				fmt.Fprintf(tty.Stderr, "{\"index\":%d}\n", x.Index)
@@ -79,13 +79,13 @@ that would run as a formula. 'syncsh import --apostrophes strip' removes it.`,
 			return err
 		})
 	}
-	cmd.Flags().StringVar(&format, "format", transfer.JSONLines, "output format: jsonl or csv")
-	completeFlag(cmd, "format", transfer.CSV, transfer.JSONLines)
+	cmd.Flags().StringVar(&format, "format", importexport.JSONLines, "output format: jsonl or csv")
+	completeFlag(cmd, "format", importexport.CSV, importexport.JSONLines)
 	return cmd
 }
 
 // exportWarnings returns the ways in which a finished export differs from the cluster's state.
-func exportWarnings(ctx context.Context, c *client.Client, x *transfer.Export) (list []diag.Diagnostic) {
+func exportWarnings(ctx context.Context, c *client.Client, x *importexport.Export) (list []diag.Diagnostic) {
 	if x.Apostrophes > 0 {
 		list = append(list, diag.New(diag.RowAltered, "added a leading apostrophe to %s that a spreadsheet would run as a formula; 'syncsh import --apostrophes strip' removes it",
 			tty.Count(x.Apostrophes, "cell")))

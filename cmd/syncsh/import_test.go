@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/syncsh/syncsh/internal/cli/transfer"
+	"github.com/syncsh/syncsh/internal/cli/importexport"
 	"github.com/syncsh/syncsh/internal/diag"
 )
 
@@ -13,7 +13,7 @@ func TestImportNotesUncomparedRows(t *testing.T) {
 	var o importFlags
 	notes := ""
 	o.Warn = func(d diag.Diagnostic) { notes += d.Text }
-	l := &transfer.Loader{OnRefusal: transfer.RefusalIgnore, Applied: 9, Earlier: 5}
+	l := &importexport.Loader{OnRefusal: importexport.RefusalIgnore, Applied: 9, Earlier: 5}
 	if err := reportImport(t.Context(), l, &clientFlags{}, &o, "rows.jsonl", nil); err != nil {
 		t.Fatal(err)
 	}

@@ -16,8 +16,8 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/repl"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/diag"
+	"github.com/syncsh/syncsh/internal/server/history"
 	"github.com/syncsh/syncsh/internal/server/memory"
-	"github.com/syncsh/syncsh/internal/server/past"
 	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/persist"
 )
@@ -50,7 +50,7 @@ func addPastFlags(cmd *cobra.Command) *pastFlags {
 
 // The asked type holds the history that a command queries, and the command's progress bar.
 type asked struct {
-	*past.Past
+	*history.Past
 	bar *tty.Bar
 }
 
@@ -85,7 +85,7 @@ func openPast(data string, bar *tty.Bar) (*asked, error) {
 	if err := refuseURL(data); err != nil {
 		return nil, err
 	}
-	p, err := past.Open(data, nil)
+	p, err := history.Open(data, nil)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, usage("%v", err)
@@ -125,7 +125,7 @@ func (p *asked) verifiedAt(ctx context.Context, index uint64) (m *luafsm.Machine
 }
 
 func pastError(err error) error {
-	if _, ok := errors.AsType[*past.MissingError](err); ok {
+	if _, ok := errors.AsType[*history.MissingError](err); ok {
 		return usage("%v", err)
 	}
 	return err

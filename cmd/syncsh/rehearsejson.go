@@ -3,7 +3,7 @@ package main
 import (
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/diag"
-	"github.com/syncsh/syncsh/internal/server/past"
+	"github.com/syncsh/syncsh/internal/server/history"
 )
 
 // These types are the output of `syncsh rehearse --json`.
@@ -101,7 +101,7 @@ type (
 	}
 )
 
-func rehearsedOf(r *past.Rehearsal, diagnostics []diag.Diagnostic) any {
+func rehearsedOf(r *history.Rehearsal, diagnostics []diag.Diagnostic) any {
 	out := rehearsedJSON{
 		From: r.From, To: r.To, Migrates: r.Migrates, Untried: r.Untried, Creates: r.Creates, Sampled: r.Sampled, Unsampled: r.Unsampled,
 		Pending:     pendingJSON{r.Pending.Fired, r.Pending.Replayed, r.Pending.Blocked, r.Pending.Failing, []timerFailureJSON{}, append([]string{}, r.Pending.Differences...)},
@@ -145,7 +145,7 @@ func rehearsedOf(r *past.Rehearsal, diagnostics []diag.Diagnostic) any {
 	return out
 }
 
-func migrationOf(g *past.Migration) *migrationJSON {
+func migrationOf(g *history.Migration) *migrationJSON {
 	out := &migrationJSON{
 		Changes:     append([]string{}, g.Changes...),
 		Compared:    g.Compared,

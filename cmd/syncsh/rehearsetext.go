@@ -8,7 +8,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/diag"
-	"github.com/syncsh/syncsh/internal/server/past"
+	"github.com/syncsh/syncsh/internal/server/history"
 )
 
 // pathsShown limits the paths of one difference in the text report; JSON has more.
@@ -16,7 +16,7 @@ const pathsShown = 5
 
 // writeRehearsal writes the report, with the rehearsal's own diagnostics. The last line counts all
 // of them, which include those of the deploy, and the doubts about the history on standard error.
-func writeRehearsal(w io.Writer, r *past.Rehearsal, own, all []diag.Diagnostic) error {
+func writeRehearsal(w io.Writer, r *history.Rehearsal, own, all []diag.Diagnostic) error {
 	for _, line := range r.Report {
 		fmt.Fprintln(w, line)
 	}
@@ -60,7 +60,7 @@ func writeRehearsal(w io.Writer, r *past.Rehearsal, own, all []diag.Diagnostic) 
 }
 
 // writeRehearsalSummary writes the last line of the report, which must not claim more than was checked.
-func writeRehearsalSummary(w io.Writer, r *past.Rehearsal, differ bool, found []diag.Diagnostic) error {
+func writeRehearsalSummary(w io.Writer, r *history.Rehearsal, differ bool, found []diag.Diagnostic) error {
 	fmt.Fprintf(w, "%s from index %d to %d", tty.Count(int(r.Calls()), "call"), r.From, r.To)
 	switch {
 	case r.Calls() == 0:
@@ -85,7 +85,7 @@ func writeRehearsalSummary(w io.Writer, r *past.Rehearsal, differ bool, found []
 	return err
 }
 
-func writePending(w io.Writer, p past.PendingTimers, migrates bool) {
+func writePending(w io.Writer, p history.PendingTimers, migrates bool) {
 	if p.Fired+p.Replayed == 0 {
 		return
 	}
@@ -101,14 +101,14 @@ func writePending(w io.Writer, p past.PendingTimers, migrates bool) {
 	}
 	fmt.Fprintln(w)
 	for _, f := range p.Failures {
-		fmt.Fprintf(w, "%7d x %s: %s\n      %s\n        is  %s\n", f.Timers, past.FailsNow, f.Error, f.Method, shell.ResultText(f.Result))
+		fmt.Fprintf(w, "%7d x %s: %s\n      %s\n        is  %s\n", f.Timers, history.FailsNow, f.Error, f.Method, shell.ResultText(f.Result))
 	}
 	if len(p.Differences) > 0 {
 		fmt.Fprintf(w, "other state after the pending timers (deployed -> new scripts):\n%s\n", strings.Join(p.Differences, "\n"))
 	}
 }
 
-func writeMethod(w io.Writer, m *past.Method) error {
+func writeMethod(w io.Writer, m *history.Method) error {
 	if m.OneOff() {
 		fmt.Fprintln(w, "one-off chunks, which never run again and so don't fail the rehearsal:")
 	}
@@ -123,12 +123,12 @@ func writeMethod(w io.Writer, m *past.Method) error {
 
 // costChanges reports whether a method's calls take notably more or fewer instructions: at least
 // twice or at most half as many, or a quarter more or fewer if that is 1,000 per call.
-func costChanges(m *past.Method) bool {
+func costChanges(m *history.Method) bool {
 	low, high := min(m.Was, m.Now)/m.Calls, max(m.Was, m.Now)/m.Calls
 	return high > low && (high >= 2*low || high-low >= max(low/4, 1000))
 }
 
-func writeMigration(w io.Writer, g *past.Migration, index uint64) {
+func writeMigration(w io.Writer, g *history.Migration, index uint64) {
 	switch changes := strings.Join(g.Changes, "\n"); {
 	case g.CreatesOnly && changes == "":
 	case g.CreatesOnly:
@@ -167,7 +167,7 @@ func someObjects(names []string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
 }
 
-func writeDifference(w io.Writer, d *past.Difference) error {
+func writeDifference(w io.Writer, d *history.Difference) error {
 	call, err := shell.DecodeLogCommand(d.Command)
 	if err != nil {
 		return err
@@ -179,8 +179,8 @@ func writeDifference(w io.Writer, d *past.Difference) error {
 	fmt.Fprintf(w, "%7d x %s\n      %d  %s  %s  %s\n", d.Calls, text, d.Index, logTime(d.Clock), call.Who(), call.Text)
 	const indent = "        "
 	switch {
-	case d.Kind == past.OtherEvents:
-	case d.Kind != past.OtherState:
+	case d.Kind == history.OtherEvents:
+	case d.Kind != history.OtherState:
 		was, is := shell.ResultTexts(d.Was, d.Is)
 		fmt.Fprintf(w, "%swas %s\n%sis  %s\n", indent, was, indent, is)
 		if was == is {

@@ -11,7 +11,7 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/command"
-	"github.com/syncsh/syncsh/internal/server/past"
+	"github.com/syncsh/syncsh/internal/server/history"
 	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/internal/test/memnet"
 	"github.com/syncsh/syncsh/internal/wire"
@@ -43,8 +43,8 @@ func (s *site) addShop() (index uint64) {
 }
 
 func (s *site) take(index uint64, patterns ...string) (*Load, error) {
-	history := must(past.Open(s.Configs[s.Leader()].Data, nil))
-	return Take(must(history.At(s.t.Context(), index)), patterns)
+	logs := must(history.Open(s.Configs[s.Leader()].Data, nil))
+	return Take(must(logs.At(s.t.Context(), index)), patterns)
 }
 
 func (s *site) set(setting string, value int64) {

@@ -16,8 +16,8 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/server/history"
 	"github.com/syncsh/syncsh/internal/server/node"
-	"github.com/syncsh/syncsh/internal/server/past"
 	"github.com/syncsh/syncsh/internal/test/cluster"
 	"github.com/syncsh/syncsh/internal/test/memnet"
 	"github.com/syncsh/syncsh/internal/wire"
@@ -70,7 +70,7 @@ func (s *site) addTenant() (index uint64) {
 // tenantAt reads the tenant from the leader's history.
 func (s *site) tenantAt(index uint64) *Load {
 	file := filepath.Join(s.t.TempDir(), "acme.snap")
-	if _, _, err := must(past.Open(s.Configs[s.Leader()].Data, nil)).Backup(s.t.Context(), index, file); err != nil {
+	if _, _, err := must(history.Open(s.Configs[s.Leader()].Data, nil)).Backup(s.t.Context(), index, file); err != nil {
 		s.t.Fatal(err)
 	}
 	return must(Read(s.t.Context(), file, nil, []string{"acme", "acme_*"}))

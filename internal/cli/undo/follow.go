@@ -12,8 +12,8 @@ import (
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/cli/hold"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/server/history"
 	"github.com/syncsh/syncsh/internal/server/memory"
-	"github.com/syncsh/syncsh/internal/server/past"
 	"github.com/syncsh/syncsh/internal/server/undo"
 	"github.com/syncsh/syncsh/internal/wire"
 	"github.com/syncsh/syncsh/raft"
@@ -38,22 +38,22 @@ func (u *run) startReplay(ctx context.Context) error {
 			return err
 		}
 	}
-	history, err := past.Open(u.Data, guardedFS{u.FS, &u.guard})
+	logs, err := history.Open(u.Data, guardedFS{u.FS, &u.guard})
 	if err != nil {
 		return err
 	}
-	if history.Cluster() != u.client.ClusterID() {
+	if logs.Cluster() != u.client.ClusterID() {
 		return fmt.Errorf("%s belongs to another cluster", u.Data)
 	}
-	history.Progress = func(done, total uint64) {
+	logs.Progress = func(done, total uint64) {
 		u.Bar.Show("replay", float64(done)/float64(max(total, 1)), fmt.Sprintf("%d of %d calls", done, total))
 	}
-	if u.mistake, err = undo.Find(ctx, history, u.Request); err != nil {
+	if u.mistake, err = undo.Find(ctx, logs, u.Request); err != nil {
 		return err
 	}
 	u.showMistake()
 	before := memory.Live()
-	real, err := history.Before(ctx, u.mistake.First())
+	real, err := logs.Before(ctx, u.mistake.First())
 	if err != nil {
 		return err
 	}
@@ -61,12 +61,12 @@ func (u *run) startReplay(ctx context.Context) error {
 	if err := u.guard.require(max(memory.Live()-before, 0)); err != nil {
 		return err
 	}
-	ideal, err := history.Copy(real)
+	ideal, err := logs.Copy(real)
 	if err != nil {
 		return err
 	}
 	u.replay = undo.NewReplay(real, ideal, u.mistake)
-	u.log = history.Follow(u.replay.Index())
+	u.log = logs.Follow(u.replay.Index())
 	return nil
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
-	"github.com/syncsh/syncsh/internal/server/past"
+	"github.com/syncsh/syncsh/internal/server/history"
 	"github.com/syncsh/syncsh/internal/server/undo"
 )
 
@@ -78,7 +78,7 @@ var wordings = map[undo.Kind]struct{ what, advice string }{
 	undo.Failed:      {"failed because of the mistake", "they are not repeated"},
 }
 
-func newCall(logged past.Logged) Call {
+func newCall(logged history.Logged) Call {
 	decoded, err := shell.DecodeLogCommand(logged.Command)
 	if err != nil {
 		decoded.Text = fmt.Sprintf("%s (%v)", decoded.Kind, err)

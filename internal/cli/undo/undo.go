@@ -17,7 +17,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/hold"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
-	"github.com/syncsh/syncsh/internal/server/past"
+	"github.com/syncsh/syncsh/internal/server/history"
 	"github.com/syncsh/syncsh/internal/server/undo"
 	"github.com/syncsh/syncsh/persist"
 )
@@ -51,7 +51,7 @@ type run struct {
 
 	mistake *undo.Mistake
 	replay  *undo.Replay
-	log     *past.Follower
+	log     *history.Follower
 
 	report    Report
 	shown     int // the number of the replay's findings that Out has received

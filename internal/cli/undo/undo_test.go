@@ -17,7 +17,7 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/cli/load"
-	"github.com/syncsh/syncsh/internal/server/past"
+	"github.com/syncsh/syncsh/internal/server/history"
 	"github.com/syncsh/syncsh/internal/test/memnet"
 	"github.com/syncsh/syncsh/persist"
 )
@@ -268,9 +268,9 @@ func TestUnusableHistory(t *testing.T) {
 		}},
 		{"with a load", func(s *scene) {
 			o := s.options(s.call("bank:add", "ann", 500))
-			history, err := past.Open(o.Data, o.FS)
+			logs, err := history.Open(o.Data, o.FS)
 			s.must(err)
-			m, err := history.At(s.t.Context(), o.Indexes[0])
+			m, err := logs.At(s.t.Context(), o.Indexes[0])
 			s.must(err)
 			l, err := load.Take(m, []string{"bank"})
 			s.must(err)

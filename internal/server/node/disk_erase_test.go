@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/server/history"
 	"github.com/syncsh/syncsh/internal/server/node"
-	"github.com/syncsh/syncsh/internal/server/past"
 	"github.com/syncsh/syncsh/internal/test/cluster"
 	"github.com/syncsh/syncsh/internal/test/memnet"
 	"github.com/syncsh/syncsh/persist"
@@ -196,7 +196,7 @@ func TestDeletedValueLeavesEveryDisk(t *testing.T) {
 			}
 			for i := range count {
 				sleepUntil(i, historyAge-historyPeriod/10)
-				p, err := past.Open(e.Configs[i%3].Data, nil)
+				p, err := history.Open(e.Configs[i%3].Data, nil)
 				e.must(err)
 				_, err = p.At(t.Context(), before[i])
 				e.must(err)

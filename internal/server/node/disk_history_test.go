@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/syncsh/syncsh/client"
-	"github.com/syncsh/syncsh/internal/server/past"
+	"github.com/syncsh/syncsh/internal/server/history"
 	"github.com/syncsh/syncsh/internal/test/memnet"
 	"github.com/syncsh/syncsh/persist"
 )
@@ -81,7 +81,7 @@ func TestReplayMatchesDigests(t *testing.T) {
 		awaitStatus(t, cl, "equal nodes", converged(3))
 		collectDigests()
 		for i := range nodes {
-			p, err := past.Open(data[i], nil)
+			p, err := history.Open(data[i], nil)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -131,7 +131,7 @@ func TestFullDiskTakesFromHistory(t *testing.T) {
 		if why := diskFull(t, cl); why != "" {
 			t.Errorf("the node says: %s", why)
 		}
-		p, err := past.Open(n.cfg.Data, disk)
+		p, err := history.Open(n.cfg.Data, disk)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/syncsh/syncsh/internal/command"
-	"github.com/syncsh/syncsh/internal/server/past"
+	"github.com/syncsh/syncsh/internal/server/history"
 )
 
 // A Kind is a way in which a later command would have gone differently without the mistake.
@@ -47,7 +47,7 @@ type Finding struct {
 	Count   int
 	Indexes []uint64 // of the first few
 
-	Example past.Logged
+	Example history.Logged
 	Object  string // the one that the example concerns, if any
 	Was, Is []byte // its encoded results, really and without the mistake; nil if they don't matter
 	Path    []byte // the encoded path at which it differs, if any
@@ -55,7 +55,7 @@ type Finding struct {
 	last uint64 // the index that was counted last
 }
 
-func newFinding(kind Kind, method, object string, example past.Logged) *Finding {
+func newFinding(kind Kind, method, object string, example history.Logged) *Finding {
 	return &Finding{Kind: kind, Method: method, Count: 1, Indexes: []uint64{example.Index}, Example: example, Object: object, last: example.Index}
 }
 

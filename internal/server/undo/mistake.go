@@ -8,7 +8,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 
 	"github.com/syncsh/syncsh/internal/command"
-	"github.com/syncsh/syncsh/internal/server/past"
+	"github.com/syncsh/syncsh/internal/server/history"
 )
 
 // useLoad ends the refusals for which a load would serve.
@@ -30,10 +30,10 @@ type Kept struct {
 
 // A Mistake is a Request whose commands have been found in the log.
 type Mistake struct {
-	Commands []past.Logged // in the order of the log; an import is represented by its first row
-	Imports  []past.Import
+	Commands []history.Logged // in the order of the log; an import is represented by its first row
+	Imports  []history.Import
 	// OtherImports are those into the same methods, which may be resumed parts of Imports.
-	OtherImports []past.Import
+	OtherImports []history.Import
 
 	name  command.Undo
 	fixed []command.Script // the scripts of the deploy that has corrected it
@@ -41,13 +41,13 @@ type Mistake struct {
 }
 
 // Find looks up the commands of a request, and checks that they are of a kind that can be undone.
-func Find(ctx context.Context, history *past.Past, r Request) (*Mistake, error) {
+func Find(ctx context.Context, logs *history.Past, r Request) (*Mistake, error) {
 	m := &Mistake{keep: r.Keep, name: command.Undo{Indexes: slices.Clone(r.Indexes), Fix: r.Fix}}
 	for _, kept := range r.Keep {
 		m.name.Keep = append(m.name.Keep, kept.Text)
 	}
 	if r.Import {
-		if err := m.findImports(ctx, history); err != nil {
+		if err := m.findImports(ctx, logs); err != nil {
 			return nil, err
 		}
 	}
@@ -55,7 +55,7 @@ func Find(ctx context.Context, history *past.Past, r Request) (*Mistake, error) 
 	m.name.Indexes = slices.Compact(m.name.Indexes)
 	hasDeploy := false
 	for _, index := range m.name.Indexes {
-		logged, c, err := commandAt(history, index)
+		logged, c, err := commandAt(logs, index)
 		if err != nil {
 			return nil, err
 		}
@@ -68,7 +68,7 @@ func Find(ctx context.Context, history *past.Past, r Request) (*Mistake, error) 
 	if r.Fix == 0 {
 		return m, nil
 	}
-	_, fix, err := commandAt(history, r.Fix)
+	_, fix, err := commandAt(logs, r.Fix)
 	switch {
 	case err != nil:
 		return nil, err
@@ -81,8 +81,8 @@ func Find(ctx context.Context, history *past.Past, r Request) (*Mistake, error) 
 	return m, nil
 }
 
-func commandAt(history *past.Past, index uint64) (past.Logged, command.Command, error) {
-	logged, err := history.CommandAt(index)
+func commandAt(logs *history.Past, index uint64) (history.Logged, command.Command, error) {
+	logged, err := logs.CommandAt(index)
 	if err != nil {
 		return logged, command.Command{}, err
 	}
@@ -112,17 +112,17 @@ func checkKind(index uint64, c *command.Command, fix uint64) error {
 }
 
 // findImports replaces the index of each imported row by that of its import's first row.
-func (m *Mistake) findImports(ctx context.Context, history *past.Past) error {
-	all, err := history.Imports(ctx)
+func (m *Mistake) findImports(ctx context.Context, logs *history.Past) error {
+	all, err := logs.Imports(ctx)
 	if err != nil {
 		return err
 	}
 	for i, index := range m.name.Indexes {
-		_, c, err := commandAt(history, index)
+		_, c, err := commandAt(logs, index)
 		if err != nil {
 			return err
 		}
-		if at := slices.IndexFunc(all, func(found past.Import) bool { return found.Has(&c) }); at >= 0 {
+		if at := slices.IndexFunc(all, func(found history.Import) bool { return found.Has(&c) }); at >= 0 {
 			m.name.Indexes[i] = all[at].First
 			m.name.Imports = append(m.name.Imports, all[at].First)
 		}
@@ -138,7 +138,7 @@ func (m *Mistake) findImports(ctx context.Context, history *past.Past) error {
 		}
 	}
 	for _, found := range all {
-		sameMethod := func(own past.Import) bool { return own.Object == found.Object && own.Method == found.Method }
+		sameMethod := func(own history.Import) bool { return own.Object == found.Object && own.Method == found.Method }
 		if !slices.Contains(m.Imports, found) && slices.ContainsFunc(m.Imports, sameMethod) {
 			m.OtherImports = append(m.OtherImports, found)
 		}
@@ -158,7 +158,7 @@ func (m *Mistake) names(index uint64) bool {
 }
 
 func (m *Mistake) imported(c *command.Command) bool {
-	return slices.ContainsFunc(m.Imports, func(own past.Import) bool { return own.Has(c) })
+	return slices.ContainsFunc(m.Imports, func(own history.Import) bool { return own.Has(c) })
 }
 
 // checkCovers returns an error unless the mistake includes that of an earlier undo. The replay leaves out

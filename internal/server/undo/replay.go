@@ -7,7 +7,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
-	"github.com/syncsh/syncsh/internal/server/past"
+	"github.com/syncsh/syncsh/internal/server/history"
 	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/raft"
 )
@@ -27,7 +27,7 @@ type Replay struct {
 
 	suspects pathSet                   // includes every path at which the machines differ
 	timers   map[int64]timerDifference // exactly the timers in which they differ
-	diverged map[string]past.Logged    // for each object, the first command that left it different
+	diverged map[string]history.Logged // for each object, the first command that left it different
 
 	leftOut map[uint64]bool // hashes of the mistake's calls and chunks
 	seed    maphash.Seed
@@ -44,8 +44,8 @@ type step struct {
 	ideal   *luafsm.Effect // nil if it was left out
 }
 
-func (s *step) logged() past.Logged {
-	return past.Logged{Index: s.real.Index, Clock: s.real.Clock, Command: slices.Clone(s.encoded)}
+func (s *step) logged() history.Logged {
+	return history.Logged{Index: s.real.Index, Clock: s.real.Clock, Command: slices.Clone(s.encoded)}
 }
 
 // NewReplay takes over two machines with the same state, from before the mistake.
@@ -56,7 +56,7 @@ func NewReplay(real, ideal *luafsm.Machine, mistake *Mistake) *Replay {
 		ideal:     luafsm.NewTracer(ideal),
 		suspects:  pathSet{whole: true}, // so that no write is remembered until the first comparison
 		timers:    map[int64]timerDifference{},
-		diverged:  map[string]past.Logged{},
+		diverged:  map[string]history.Logged{},
 		leftOut:   map[uint64]bool{},
 		seed:      maphash.MakeSeed(),
 		scripts:   real.Setup().Scripts(),

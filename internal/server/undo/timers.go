@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/syncsh/syncsh/internal/command"
-	"github.com/syncsh/syncsh/internal/server/past"
+	"github.com/syncsh/syncsh/internal/server/history"
 	"github.com/syncsh/syncsh/luafsm"
 )
 
@@ -16,7 +16,7 @@ import (
 // A timerDifference is a timer that only one machine has, or that has other arguments on each.
 type timerDifference struct {
 	real, ideal command.TimerSet // the ID is 0 on the machine that lacks it
-	cause       past.Logged      // set if the ideal machine has it
+	cause       history.Logged   // set if the ideal machine has it
 }
 
 // followTick fires the timer that has really fired, unless the ideal machine lacks it.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/diag"
-	"github.com/syncsh/syncsh/internal/server/past"
+	"github.com/syncsh/syncsh/internal/server/history"
 	"github.com/syncsh/syncsh/persist"
 	"github.com/syncsh/syncsh/raft"
 )
@@ -28,7 +28,7 @@ func checkHistory(r *run) error {
 }
 
 // writeDataDir writes the run's log to an in-memory data directory, with snapshots at random entries.
-func writeDataDir(r *run) *past.Past {
+func writeDataDir(r *run) *history.Past {
 	fs, m, random := persist.NewMemFS(), newMachine(), r.random()
 	dir := must(persist.Open("n1", persist.Options{FS: fs, SegmentBytes: 64 << 10, History: persist.History{Bytes: 1 << 40}}))
 	defer dir.Close()
@@ -45,10 +45,10 @@ func writeDataDir(r *run) *past.Past {
 			check(dir.Compact(m.Index()))
 		}
 	}
-	return must(past.Open("n1", fs))
+	return must(history.Open("n1", fs))
 }
 
-func checkAt(r *run, p *past.Past) error {
+func checkAt(r *run, p *history.Past) error {
 	for random, n := r.random(), 0; n < 3; n++ {
 		index := random.IntN(len(r.steps))
 		if got := readObjects(must(p.At(context.Background(), uint64(index)))); !reflect.DeepEqual(got, r.steps[index].objects) {
@@ -61,7 +61,7 @@ func checkAt(r *run, p *past.Past) error {
 // checkBlame checks Past.Blame, which finds the commands that changed the value at a path in an
 // object's state. It picks a random path. Blame must return exactly the log indexes at which that
 // value visibly changed.
-func checkBlame(r *run, p *past.Past) error {
+func checkBlame(r *run, p *history.Past) error {
 	random := r.random()
 	path := objectPath{objects[random.IntN(3)], []any{"rows", float64(1 + random.IntN(4))}}
 	var want, got []int
@@ -106,7 +106,7 @@ func checkBlame(r *run, p *past.Past) error {
 // First, it takes the longest such range after a change of code, and rehearses the scripts that
 // were deployed at the time. Second, it takes the range before the first change of code, and
 // rehearses a new version of "accounts" whose migration does nothing.
-func checkRehearse(r *run, p *past.Past) error {
+func checkRehearse(r *run, p *history.Past) error {
 	var from, to, firstEnd, start raft.Index
 	firstDeploy := slices.IndexFunc(r.entries, func(e entry) bool { return r.steps[e.Index].command.Kind.Deploys() })
 	for _, e := range r.entries[firstDeploy+1:] {
@@ -132,7 +132,7 @@ func changesCode(s step) bool {
 	return c.Kind.Deploys() || c.Kind == command.Upgrade || c.Kind == command.DropAll || c.Kind == command.Drop && slices.Contains(prototypes, c.Object)
 }
 
-func rehearse(r *run, p *past.Past, scripts []command.Script, from, to raft.Index) error {
+func rehearse(r *run, p *history.Past, scripts []command.Script, from, to raft.Index) error {
 	found, err := p.Rehearse(context.Background(), scripts, uint64(from), uint64(to))
 	unfinished := r.steps[to].runningMigrations+r.steps[to].haltedMigrations > 0
 	if err != nil {
@@ -176,7 +176,7 @@ func rehearse(r *run, p *past.Past, scripts []command.Script, from, to raft.Inde
 }
 
 // firstDifference returns the earliest difference, if any. The later ones may be its consequences.
-func firstDifference(found *past.Rehearsal) (method *past.Method, first *past.Difference) {
+func firstDifference(found *history.Rehearsal) (method *history.Method, first *history.Difference) {
 	for _, m := range found.Methods {
 		for _, d := range m.Differences {
 			if first == nil || d.Index < first.Index {
@@ -190,7 +190,7 @@ func firstDifference(found *past.Rehearsal) (method *past.Method, first *past.Di
 // followsFromFinishing reports whether a difference is to be expected once the rehearsed scripts have
 // finished a migration that stayed halted in the log. The state then has another size, and the timers
 // that waited for the migration run. One of their methods fails at random.
-func followsFromFinishing(m *past.Method, d *past.Difference) bool {
+func followsFromFinishing(m *history.Method, d *history.Difference) bool {
 	if strings.Contains(d.Error, "state quota exceeded") {
 		return true
 	}

@@ -1,0 +1,306 @@
+package importexport
+
+import (
+	"cmp"
+	"encoding/csv"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/diag"
+)
+
+// csvFile reads the data rows of a CSV file.
+type csvFile struct {
+	layout
+	reader  *cellReader
+	limit   *io.LimitedReader // bounds the size of the current row
+	line    int               // line number of the most recent record
+	null    []bool            // which of its cells stand for a missing value
+	columns []column
+	key     column // the Options.Key column; index is -1 if there is none
+	from    int
+	options *Options
+
+	reordered int // the line of the latest header if that has the names in another order, or 0
+	rowNumber int // the latest number in an unnamed first column; -1 before the first
+}
+
+func csvRows(file io.Reader, sample []byte, o *Options) (Rows, error) {
+	l, err := findLayout(sample, o)
+	if err != nil {
+		return nil, err
+	}
+	f := &csvFile{layout: l, limit: &io.LimitedReader{R: file, N: rowBytesMax}, from: max(o.From, l.headerLine+1), options: o, rowNumber: -1}
+	named := l // f.layout keeps the header as written, to recognize a repetition
+	named.header = slices.Clone(l.header)
+	f.handleApostrophes(l.headerLine, named.header)
+	if o.hasEscapes() {
+		for i, name := range named.header {
+			named.header[i] = unescape(name)
+		}
+	}
+	if f.columns, f.key, err = columnsOf(named, o); err != nil {
+		return nil, err
+	}
+	f.reader = newCellReader(f.limit, &f.layout, o.Quoting)
+	return f.next, f.reader.skipTitles()
+}
+
+func (f *csvFile) next() (Row, error) {
+	for {
+		cells, err := f.read()
+		if err != nil {
+			return Row{}, err
+		}
+		if f.skips(cells) {
+			continue
+		}
+		f.warnIfAmbiguous(cells)
+		first := cells[0]
+		f.decode(cells)
+		if filled(cells) == 0 {
+			continue
+		}
+		args, err := f.args(cells)
+		if err != nil {
+			if isTotal(first) {
+				err = fmt.Errorf("%w; if this row is a total, delete it", err)
+			}
+			return Row{}, &RowError{f.line, err}
+		}
+		f.warnIfAltered(cells)
+		return Row{f.line, args}, nil
+	}
+}
+
+// read returns the next record that starts at or after the line where the import begins.
+func (f *csvFile) read() ([]string, error) {
+	for {
+		f.limit.N = rowBytesMax
+		cells, line, err := f.reader.read()
+		syntax, malformed := errors.AsType[*csv.ParseError](err)
+		switch {
+		case errors.Is(err, io.EOF):
+			return nil, err
+		case err != nil && !malformed: // resume after the last row that was returned
+			return nil, &RowError{f.line + 1, err}
+		}
+		f.line = line
+		switch {
+		case f.limit.N == 0:
+			return nil, &RowError{f.line, fmt.Errorf("%w; is a closing quote missing?", errRowSize)}
+		case malformed && syntax.Line >= f.from: // even if it starts earlier, as it may with an unclosed quote
+			return nil, &RowError{f.line, fmt.Errorf(`%w; a cell that contains " must be quoted, with each " doubled; %s`, syntax.Err, quotingAdvice)}
+		case malformed:
+			continue
+		}
+		f.trackHeaders(cells)
+		switch {
+		case f.line >= f.from && f.reordered != 0:
+			return nil, f.reorderedError()
+		case f.line >= f.from:
+			return cells, nil
+		case f.line > f.headerLine && f.from <= f.line+lineBreaks(cells):
+			f.options.warn(diag.RowSkipped, "line %d is inside the row that starts in line %d, so that row is skipped", f.from, f.line)
+		}
+	}
+}
+
+func lineBreaks(cells []string) (n int) {
+	for _, cell := range cells {
+		n += strings.Count(cell, "\n")
+	}
+	return n
+}
+
+// decode replaces the cells of a record by their values, and sets f.null.
+func (f *csvFile) decode(cells []string) {
+	cells[0] = strings.TrimPrefix(cells[0], bom) // concatenated files can have one on any line
+	f.null = f.null[:0]
+	for i, cell := range cells {
+		null := f.isNull(cell, f.reader.inQuotes(i))
+		if null {
+			cells[i] = ""
+		} else if f.options.hasEscapes() {
+			cells[i] = unescape(cell)
+		}
+		f.null = append(f.null, null)
+	}
+	f.handleApostrophes(f.line, cells)
+	if f.header[0] == "" {
+		f.dropRowNumber(cells)
+	}
+}
+
+// isNull reports whether a cell stands for a missing value, whatever its column.
+func (f *csvFile) isNull(cell string, inQuotes bool) bool {
+	o := f.options
+	if cell == "" {
+		return o.NullIsEmpty && !inQuotes
+	}
+	return cell == o.Null || o.hasEscapes() && cell == backslashNull
+}
+
+// dropRowNumber empties the unnamed first cell if it is a row number, as pandas and R write it.
+// Numbers that don't count the rows may be data, so they get a warning.
+func (f *csvFile) dropRowNumber(cells []string) {
+	n, err := strconv.Atoi(cells[0])
+	if err != nil || n < 0 {
+		return
+	}
+	startsCount := f.rowNumber < 0 && f.from > f.headerLine+1 || n <= 1 // each of several appended files starts over
+	if !startsCount && n != f.rowNumber+1 {
+		f.options.warnOnce(diag.RowAltered, "the first column has no name, so it is not imported; if %d in line %d is more than a row number, name the column in the header", n, f.line)
+	}
+	cells[0], f.rowNumber = "", n
+}
+
+// handleApostrophes removes the apostrophes that an export adds, or warns that they are
+// kept. They are not removed by default, because the file may have another origin.
+func (f *csvFile) handleApostrophes(line int, cells []string) {
+	for i, cell := range cells {
+		switch {
+		case !hasApostrophe(cell):
+		case f.options.Apostrophes == ApostrophesStrip:
+			cells[i] = cell[1:]
+		case f.options.Apostrophes == "":
+			f.options.warnOnce(diag.AmbiguousFile, "line %d: %.40q and similar cells keep their leading apostrophe; if 'syncsh export' added it, pass --apostrophes strip, otherwise --apostrophes keep", line, cell)
+		}
+	}
+}
+
+// warnIfAmbiguous warns about quotes and backslashes that can be read in two ways, unless a flag has chosen one.
+func (f *csvFile) warnIfAmbiguous(cells []string) {
+	o := f.options
+	if o.Quoting != "" {
+		return
+	}
+	unquotedTabs := f.delimiter == '\t' && f.reader.quoting != QuotingCSV
+	for _, cell := range cells {
+		switch {
+		case cell == o.Null:
+		case mayBeEscaped(cell, unquotedTabs):
+			shown, _, _ := strings.Cut(cell, "\n")
+			o.warnOnce(diag.AmbiguousFile, "line %d: the backslashes in %.40s and similar cells are imported as text; "+
+				"if a database added them, pass --quoting backslash, or --quoting csv-backslash if cells are in quotes; otherwise --quoting %s",
+				f.line, shown, cmp.Or(f.reader.quoting, QuotingNone))
+		case cell == backslashNull && o.Null == "":
+			o.warnOnce(diag.AmbiguousFile, `line %d: \N is imported as text; pass --null '\N' if it stands for a missing value, otherwise --quoting csv`, f.line)
+		case f.mayBeUnquoted() && strings.Contains(cell, "\n") && f.mayBeSeveralRows(cells):
+			o.warnOnce(diag.AmbiguousFile, "quotes join lines %d to %d into one row; if the quotes are part of the text, pass --quoting none, otherwise --quoting csv", f.line, f.line+lineBreaks(cells))
+		}
+	}
+}
+
+// mayBeSeveralRows reports whether each line of a record is as wide as the header.
+func (f *csvFile) mayBeSeveralRows(cells []string) bool {
+	delimiter := string(f.delimiter)
+	for line := range strings.Lines(strings.Join(cells, delimiter)) {
+		if strings.Count(line, delimiter) != len(f.header)-1 {
+			return false
+		}
+	}
+	return true
+}
+
+// warnIfAltered warns about a row that is imported, but possibly not as it was meant.
+func (f *csvFile) warnIfAltered(cells []string) {
+	// The surplus cells are empty. An unquoted delimiter causes that if the last column is empty, but
+	// so does a program that ends every row with a delimiter.
+	if len(cells) > len(f.header) && len(f.header) > 1 && f.fitting > 1 {
+		f.options.warnOnce(diag.RowAltered, "line %d has %d cells, but the header has %d; an unquoted %q shifts the cells after it; later cases are not listed",
+			f.line, len(cells), len(f.header), f.delimiter)
+	}
+	switch quoted := f.reader.quoted; {
+	case quoted == nil:
+	case quoted.lostCR:
+		f.options.warnOnce(diag.RowAltered, "a cell in line %d has a CRLF; since rows end with one too, all are imported as LF; pass --quoting csv to keep them", f.line)
+	case f.options.crLines && lineBreaks(cells) > 0:
+		f.options.warnOnce(diag.RowAltered, "line %d ends inside quotes; all such line breaks are imported as LF, whereas JSON Lines preserves a CR", f.line)
+	}
+	for i := range f.columns {
+		if c := &f.columns[i]; c.typ == typeJSON {
+			f.options.checkRepeatedKey(f.line, []byte(cells[c.index]))
+		}
+	}
+}
+
+func isTotal(cell string) bool {
+	return slices.ContainsFunc([]string{"total", "total:", "totals", "grand total", "subtotal", "sum"}, func(word string) bool { return strings.EqualFold(cell, word) })
+}
+
+// checkCells rejects a row that does not fit the header, or is not UTF-8.
+func (f *csvFile) checkCells(cells []string) error {
+	if last := f.columns[len(f.columns)-1]; len(cells) <= last.index {
+		return fmt.Errorf("too few cells: found %d, expected %d as in the header in line %d", len(cells), last.index+1, f.headerLine)
+	}
+	for i, cell := range cells {
+		switch unnamed := (i >= len(f.header) || f.header[i] == "") && strings.TrimSpace(cell) != ""; {
+		case unnamed && i == 0:
+			return fmt.Errorf("the first column has no name, but %.40q is not a row number; name that column in line %d, or remove it", cell, f.headerLine)
+		case unnamed:
+			return fmt.Errorf("cell %d, %.40q, has no name in the header in line %d; quote cells that contain %q, or pass --header-line if that is not the header",
+				i+1, cell, f.headerLine, f.delimiter)
+		case !utf8.ValidString(cell):
+			return fmt.Errorf("cell %d, %.40q, %w", i+1, cell, errNotUTF8)
+		}
+	}
+	return nil
+}
+
+// omits reports whether a column is left out of the current row's table.
+func (f *csvFile) omits(c *column, cells []string) bool {
+	cell := cells[c.index]
+	return f.null[c.index] || c.omits(cell) || c.emptyIsNil && cell == "" && !f.reader.inQuotes(c.index)
+}
+
+func (f *csvFile) args(cells []string) (b []byte, err error) {
+	if err := f.checkCells(cells); err != nil {
+		if !f.options.hasEscapes() && slices.ContainsFunc(cells, endsInEscape) {
+			err = fmt.Errorf("%w; if backslashes protect the delimiters and line breaks, as in MySQL's text, pass --quoting backslash", err)
+		}
+		return nil, err
+	}
+	size, present := 0, 0
+	for i := range f.columns {
+		switch c := &f.columns[i]; {
+		case !f.omits(c, cells):
+			present, size = present+1, size+len(c.name)+len(cells[c.index])+16
+		case c.required:
+			return nil, fmt.Errorf("%v is null, but the method requires a value", c)
+		}
+	}
+	b = make([]byte, 0, size+32)
+	if f.key.index < 0 {
+		b = codec.AppendArrayLen(b, 1)
+	} else if key := cells[f.key.index]; strings.TrimSpace(key) == "" {
+		return nil, fmt.Errorf("the key column %q is empty", f.key.name)
+	} else if b, err = f.key.appendCell(codec.AppendArrayLen(b, 2), key); err != nil {
+		return nil, err
+	}
+	b = codec.AppendMapLen(b, present)
+	for i := range f.columns {
+		if c := &f.columns[i]; !f.omits(c, cells) {
+			if b, err = c.appendCell(codec.AppendString(b, c.name), cells[c.index]); err != nil {
+				return nil, withNullAdvice(err, cells[c.index])
+			}
+		}
+	}
+	return b, nil
+}
+
+// withNullAdvice adds advice to the error about a cell that some programs write for a missing value.
+func withNullAdvice(err error, cell string) error {
+	if !slices.Contains([]string{backslashNull, "NULL", "NA", "NaN", "N/A", "#N/A", "n/a"}, cell) {
+		return err
+	}
+	return fmt.Errorf("%w; if it stands for a missing value, pass --null '%s'", err, cell)
+}
+
+var errNotUTF8 = errors.New(`is not UTF-8; save the file as "CSV UTF-8", or convert it with iconv`)

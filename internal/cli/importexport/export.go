@@ -1,0 +1,136 @@
+package importexport
+
+import (
+	"bufio"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/syncsh/syncsh/internal/cli/scan"
+	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/jsonvalue"
+)
+
+// ErrNoTable is returned when the value at the export path is not a table.
+var ErrNoTable = errors.New("is not a table")
+
+// Export writes the entries of a table, all from one version of the state.
+type Export struct {
+	Source scan.Source
+	Object string
+	Path   command.Path
+	// Progress, if set, is called after each entry is written.
+	Progress func(done, total int)
+
+	// Index is set to the log index of the exported state.
+	Index uint64
+	// Apostrophes is set to the number of CSV cells that got a leading apostrophe.
+	Apostrophes int
+}
+
+// table reads one version of the table that is being exported.
+type table struct {
+	size int
+	// peek visits all entries and keeps the state version open for another pass. The
+	// entries function makes the final pass, returning one entry per call.
+	peek    func(yield func(command.Entry) error) error
+	entries func() (command.Entry, error)
+	close   func()
+}
+
+// open reads the first page, or the whole table if the node does not support pagination.
+func (x *Export) open() (*table, error) {
+	c, q := x.Source.Open(x.Object), scan.All(x.Path)
+	page, err := c.Page(q)
+	if x.Index = c.Index(); errors.Is(err, scan.ErrUnsupported) {
+		page, err = x.wholePage()
+	}
+	if err != nil {
+		return nil, err
+	}
+	if page.Scalar != nil {
+		return nil, ErrNoTable
+	}
+	peek := func(yield func(command.Entry) error) error {
+		return c.Each(x.Path, page, func(e command.Entry) (err error) {
+			if e.Value == nil {
+				if e.Value, err = c.Append(nil, x.Path.With(e.Key)); err != nil {
+					return err
+				}
+			}
+			return yield(e)
+		})
+	}
+	it := c.Iterate(q, page)
+	entries := func() (command.Entry, error) {
+		e, err := it.Next()
+		x.Index = max(x.Index, it.Index()) // after a failover, the iterator may continue on a newer version
+		return e, err
+	}
+	return &table{page.Size, peek, entries, c.Close}, nil
+}
+
+func (x *Export) wholePage() (page command.TablePage, err error) {
+	value, index, err := x.Source.Get(x.Object, x.Path)
+	if x.Index = index; err != nil {
+		return page, err
+	}
+	switch r := codec.NewReader(value); r.Peek() {
+	case codec.KindArray:
+		for i := range r.Len() {
+			page.Entries = append(page.Entries, command.Entry{Key: codec.AppendInt(nil, int64(i+1)), Value: r.Raw()})
+		}
+	case codec.KindMap:
+		for range r.MapLen() {
+			page.Entries = append(page.Entries, command.Entry{Key: r.Raw(), Value: r.Raw()})
+		}
+	default:
+		page.Scalar = value
+	}
+	page.Size = len(page.Entries)
+	return page, nil
+}
+
+func (x *Export) each(t *table, write func(command.Entry) error) error {
+	for done := 1; ; done++ {
+		e, err := t.entries()
+		if err != nil {
+			return fmt.Errorf("the export is incomplete after %d of %d entries: %w", done-1, t.size, err)
+		}
+		if e.Key == nil {
+			return nil
+		}
+		if err := write(e); err != nil {
+			return err
+		}
+		if x.Progress != nil {
+			x.Progress(done, t.size)
+		}
+	}
+}
+
+// JSONLines writes a line {"$key":...,"$value":...} for each entry, using the lossless
+// encoding of package jsonvalue.
+func (x *Export) JSONLines(w io.Writer) error {
+	t, err := x.open()
+	if err != nil {
+		return err
+	}
+	defer t.close()
+	out := bufio.NewWriterSize(w, sampleBytes)
+	var line []byte
+	err = x.each(t, func(e command.Entry) (err error) {
+		if line, err = jsonvalue.AppendExact(append(line[:0], `{"`+keyField+`":`...), e.Key, nil); err != nil {
+			return err
+		}
+		if line, err = jsonvalue.AppendExact(append(line, `,"`+valueField+`":`...), e.Value, nil); err != nil {
+			return err
+		}
+		line = append(line, "}\n"...)
+		_, err = out.Write(line)
+		return err
+	})
+	return cmp.Or(err, out.Flush())
+}

@@ -1,0 +1,112 @@
+package importexport
+
+import (
+	"io"
+	"runtime"
+	"strings"
+	"testing"
+)
+
+func TestJSONArrays(t *testing.T) {
+	const both = `[{"a":1}] [{"a":"],"}]`
+	checkRows(t, []rowsCase{
+		{`[{"a":1},{"a":"],"}]`, Options{}, both},
+		{"\ufeff\r\n[\r\n  {\r\n    \"a\": 1\r\n  }, {\"a\": \"],\"}\r\n]\r\n", Options{}, both},
+		{"[{\"a\":1}]\n[]\n[{\"a\":\"],\"}]\n", Options{}, both},
+		{"{\n\"a\":1\n}\n{\n\"a\":\"],\"\n}\n", Options{Format: JSON}, both},
+		{"[]", Options{}, ""},
+		{"", Options{Format: JSON}, ""},
+
+		{`[{"a":1},2,{"a":3}]`, Options{}, `[{"a":1}] ! row 2: "2" is not a JSON object`},
+		{`[{"a":1},2,{"a":3}]`, Options{From: 3}, `[{"a":3}]`},
+		{`[{"a":1}]`, Options{From: 2}, ""},
+		{`[{"a":1}]`, Options{From: 3}, "! row 3 is past the end of the input, which ends at row 1"},
+		{`[{"a":1}{"a":2}]`, Options{}, `[{"a":1}] ! row 2: invalid JSON`},
+		{`[{"a":1},]`, Options{}, `[{"a":1}] ! row 2: invalid JSON`},
+		{`[{"a":1}}`, Options{}, `[{"a":1}] ! row 2: invalid JSON`},
+		{`[{"a":1}]{"a":2}`, Options{}, `[{"a":1}] ! row 2: invalid JSON: unexpected data after the array`},
+		{"[{\"a\":\"\xeb\"}]", Options{}, "! row 1: invalid JSON: byte 6 is not UTF-8"},
+	})
+	checkNotes(t, Options{Key: "a"}, map[string]string{`[{"a":1},{"a":1}]`: "row 2 has the same key as row 1"})
+}
+
+// An array that was truncated at any byte never passes for complete.
+func TestTruncatedJSONArray(t *testing.T) {
+	const file = `[{"a":[1]}, {"a":"x"} ]`
+	for size := 1; size < len(file); size++ {
+		if got := readRows(strings.NewReader(file[:size]), Options{}); !strings.HasSuffix(got, "unexpected end of input") {
+			t.Errorf("%s: got %s, want an error about its end", file[:size], got)
+		}
+	}
+}
+
+// An array on one line may be larger than any row, and is not held in memory.
+func TestJSONArrayIsStreamed(t *testing.T) {
+	element := `{"a":"` + strings.Repeat("x", 1<<20) + `"},`
+	count := rowBytesMax>>20 + 2
+	parts := []io.Reader{strings.NewReader("[")}
+	for range count {
+		parts = append(parts, strings.NewReader(element))
+	}
+	parts = append(parts, strings.NewReader("{}]"))
+	before := liveBytes()
+	rows, _, err := NewRows(io.MultiReader(parts...), Options{From: count})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if row, err := rows(); err != nil || row.Line != count {
+		t.Fatalf("got row %d and error %v, want row %d", row.Line, err, count)
+	}
+	if held := liveBytes() - before; held > rowBytesMax/4 {
+		t.Errorf("reading rows of 1 MiB holds %d MiB", held>>20)
+	}
+	runtime.KeepAlive(rows)
+}
+
+func liveBytes() int64 {
+	var stats runtime.MemStats
+	runtime.GC()
+	runtime.ReadMemStats(&stats)
+	return int64(stats.HeapAlloc)
+}
+
+// An integer of any length keeps its digits as a string, and is never rounded as a number.
+func TestLongIntegersInJSON(t *testing.T) {
+	asString := Options{Key: "id", Types: map[string]string{"id": typeString}}
+	for _, id := range []string{"9007199254740992", "9007199254740993", "-1541815603606036481", "340282366920938463463374607431768211455"} {
+		file, quoted := `{"id":`+id+`}`, `"`+id+`"`
+		row := `{"id":` + quoted + `}`
+		checkRows(t, []rowsCase{
+			{file, withParams("row {id: string}"), "[" + row + "]"},
+			{"[" + file + "]", withParams("row {id?: string}"), "[" + row + "]"},
+			{file, withParams("id string", "row table"), "[" + quoted + "," + row + "]"},
+			{file, asString, "[" + quoted + "," + row + "]"},
+		})
+	}
+	const (
+		tooLarge = `! line 1: field "id": 9007199254740993 is too large to represent exactly as a number; pass --type id=string`
+		nested   = "! line 1: numbers are 64-bit floats, which can't hold '9007199254740993'"
+	)
+	checkRows(t, []rowsCase{
+		{`{"id":9007199254740993}`, Options{}, tooLarge},
+		{`{"id":9007199254740993}`, Options{Key: "id"}, tooLarge},
+		{`{"id":9007199254740993}`, withParams("row {id: number}"), tooLarge},
+		{`{"id":9007199254740992}`, withParams("row {id: integer}"), `[{"id":9007199254740992}]`},
+		{`{"ids":[{"a":9007199254740992}]}`, Options{}, `[{"ids":[{"a":9007199254740992}]}]`},
+		{`{"ids":[{"a":9007199254740993}]}`, Options{}, nested},
+		{`{"$key":9007199254740993,"$value":1}`, Options{}, nested},
+		{`{"m":{"$map":[[1,9007199254740993]]}}`, Options{}, nested},
+		{`{"m":{"$map":[[9007199254740993,1]]}}`, Options{}, "! line 1: invalid JSON: numbers are 64-bit floats"},
+	})
+}
+
+// Options.Types converts the fields of JSON rows, and overrides their annotations.
+func TestTypesInJSON(t *testing.T) {
+	o := withParams("id integer", "row {id: integer, ok: string}")
+	o.Types = map[string]string{"id": typeString, "ok": typeBoolean, "tags": typeJSON}
+	checkRows(t, []rowsCase{
+		{`{"id":7,"ok":1,"tags":"[\"a\"]"}`, o, `["7",{"id":"7","ok":true,"tags":["a"]}]`},
+		{`{"id":7,"ok":2}`, o, `! line 1: "ok" has the wrong type: expected boolean`},
+		{`{"id":7}`, o, `! line 1: "ok" is missing`},
+	})
+}

@@ -1,0 +1,250 @@
+package importexport
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/csv"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/syncsh/syncsh/internal/diag"
+)
+
+const (
+	delimiters = ",;\t|"
+	// sampleRecords is the number of records examined to detect the delimiter.
+	sampleRecords = 100
+	// titlesMax limits how many title rows above the header are skipped automatically.
+	titlesMax = 10
+)
+
+// layout describes the delimiter and header of a CSV file.
+type layout struct {
+	delimiter  rune
+	padded     bool // a space follows each delimiter
+	headerLine int
+	header     []string
+
+	titles   []record // title rows above the header
+	fitting  int      // number of sample records as wide as the header, including the header
+	unfit    int      // number of sample records below the header that differ from it in width
+	detached bool     // a blank line follows the header
+	below    []record // the sample records below the header
+}
+
+// A record is a non-blank row of the sample.
+type record struct {
+	line  int
+	cells []string
+}
+
+func (l *layout) csvReader(file io.Reader) *csv.Reader {
+	r := csv.NewReader(file)
+	r.Comma, r.FieldsPerRecord, r.TrimLeadingSpace = l.delimiter, -1, l.padded
+	return r
+}
+
+// mayBeUnquoted reports whether the delimiter is one that databases write without quoting the cells.
+func (l *layout) mayBeUnquoted() bool { return l.delimiter == '\t' || l.delimiter == '|' }
+
+// separatorLine matches the "sep=" line with which Excel declares the delimiter.
+var separatorLine = regexp.MustCompile(`^"?sep=([,;\t|])"?\r?\n`)
+
+// findLayout picks the delimiter for which the most sample rows match the header's width.
+func findLayout(sample []byte, o *Options) (best layout, err error) {
+	candidates, firstLine := delimiters, 1
+	if m := separatorLine.FindSubmatch(sample); m != nil {
+		candidates, firstLine = string(m[1]), 2
+	}
+	if o.Delimiter != 0 {
+		candidates = string(o.Delimiter)
+	}
+	var all []layout
+	for _, delimiter := range candidates {
+		l := layout{delimiter: delimiter}
+		l.findHeader(l.records(sample, firstLine, o), o)
+		if delimiter == '\t' && o.Tabs && len(l.header) > 1 {
+			return l, l.check(sample, o)
+		}
+		if all = append(all, l); best.header == nil || l.betterThan(&best) {
+			best = l
+		}
+	}
+	for _, other := range all {
+		if err := best.checkRival(&other, o); err != nil {
+			return best, err
+		}
+	}
+	if o.Tabs && len(best.header) == 1 && len(candidates) > 1 {
+		best = all[strings.Index(delimiters, "\t")]
+	}
+	endsInDelimiter := func(r record) bool { return len(r.cells) > 1 && filled(r.cells[1:]) == 0 }
+	if len(best.header) == 1 && len(candidates) > 1 && slices.ContainsFunc(best.below, endsInDelimiter) {
+		o.warn(diag.AmbiguousFile, "the header has one column, but %q in the rows is taken as a delimiter and removed; pass another --delimiter to keep it", best.delimiter)
+	}
+	return best, best.check(sample, o)
+}
+
+// checkRival reports that the file can also be read with other's delimiter. That is an error if
+// nothing speaks for l, and otherwise a warning. A comma is no rival, because text and decimal
+// numbers often contain one.
+func (l *layout) checkRival(other *layout, o *Options) error {
+	plausible := len(other.header) > 1 && other.fitting > max(other.unfit, 1) && !strings.Contains(strings.Join(other.header, ""), `"`)
+	switch {
+	case !plausible || other.delimiter == l.delimiter || other.delimiter == ',':
+	case l.delimiter == ',' && other.fitting == l.fitting && (other.delimiter == '\t' || other.delimiter == ';' && len(other.header) == len(l.header)):
+		return fmt.Errorf("the delimiter may be %q or %q; pass --delimiter", l.delimiter, other.delimiter)
+	case other.headerLine == l.headerLine: // otherwise only the cells have it, as in a column of tags
+		o.warn(diag.AmbiguousFile, "the delimiter is taken to be %q, but may be %q; pass --delimiter to choose", l.delimiter, other.delimiter)
+	}
+	return nil
+}
+
+func (l *layout) betterThan(other *layout) bool {
+	if wide, otherWide := len(l.header) > 1, len(other.header) > 1; wide != otherWide {
+		return wide
+	} else if !wide { // prefer an error about stray delimiters to reading the file as one column
+		return l.unfit > other.unfit
+	}
+	return l.fitting > other.fitting || l.fitting == other.fitting && len(l.header) > len(other.header)
+}
+
+// records parses the sample leniently, starting at firstLine.
+func (l *layout) records(sample []byte, firstLine int, o *Options) (records []record) {
+	r := newCellReader(bytes.NewReader(sample), l, cmp.Or(o.Quoting, QuotingCSV))
+	r.lenient = true
+	for len(records) <= sampleRecords {
+		cells, line, err := r.read()
+		if err != nil {
+			break
+		}
+		if line >= firstLine && filled(cells) > 0 {
+			records = append(records, record{line, cells})
+		}
+	}
+	if len(records) > sampleRecords || len(records) > 0 && len(sample) == sampleBytes { // the sample may end in the middle of the last record
+		records = records[:len(records)-1]
+	}
+	return records
+}
+
+// findHeader chooses the header record. By default that is the first one. Leading title
+// rows are skipped if the record after them is as wide as most of the rows below it.
+func (l *layout) findHeader(records []record, o *Options) {
+	at := slices.IndexFunc(records, func(r record) bool { return r.line == o.HeaderLine })
+	if o.HeaderLine == 0 {
+		at = slices.IndexFunc(records[:min(len(records), titlesMax+1)], func(r record) bool {
+			title := filled(r.cells[1:]) == 0 || strings.HasPrefix(r.cells[0], "# ")
+			return !title || o.Key != "" && columnName(r.cells[0]) == o.Key
+		})
+		if at < 0 || l.take(records, at) && at > 0 && l.fitting <= max(l.unfit, 1) {
+			at = 0
+		}
+	}
+	l.take(records, at)
+}
+
+// take makes records[at] the header, and reports whether at is in range.
+func (l *layout) take(records []record, at int) bool {
+	if at < 0 || at >= len(records) {
+		return false
+	}
+	head := records[at]
+	*l = layout{delimiter: l.delimiter, headerLine: head.line, titles: records[:at], below: records[at+1:], padded: len(head.cells) > 1 && l.delimiter != '\t'}
+	for i, cell := range head.cells {
+		l.padded = l.padded && (i == 0 || strings.HasPrefix(cell, " "))
+		l.header = append(l.header, columnName(cell))
+	}
+	for _, r := range records[at:] {
+		if len(r.cells) == len(head.cells) {
+			l.fitting++
+		} else {
+			l.unfit++
+		}
+	}
+	l.detached = at+1 < len(records) && records[at+1].line > head.line+1
+	if l.padded { // csv.Reader kept the quotes, because a space preceded them
+		for i, name := range l.header {
+			l.header[i] = strings.Trim(name, `"`)
+		}
+	}
+	return true
+}
+
+var (
+	// dataCell matches a number, date, time, email address or URL, none of which is a likely column name.
+	dataCell = regexp.MustCompile(`^([-+]?\d[-\d.,:/ TZ]*|\S+@\S+\.\w+|\w+://\S+)$`)
+	// period matches a year or a month, which name the columns of a pivot table.
+	period = regexp.MustCompile(`^(19|20)\d\d(-\d\d)?$`)
+)
+
+// warnIfHeaderIsData warns if the file may have no header, as sqlite3 and psql write it by default.
+func (l *layout) warnIfHeaderIsData(o *Options) {
+	i := slices.IndexFunc(l.header, func(name string) bool { return dataCell.MatchString(name) && !period.MatchString(name) })
+	if i >= 0 && o.HeaderLine == 0 {
+		o.warn(diag.AmbiguousFile, "line %d is taken as the header, so %.40q names a column; add a header row, or pass --header-line %[1]d", l.headerLine, l.header[i])
+	}
+}
+
+// check rejects an implausible header, and tells the user about skipped title rows.
+func (l *layout) check(sample []byte, o *Options) error {
+	switch {
+	case l.header == nil && o.HeaderLine != 0:
+		return fmt.Errorf("--header-line %d: no row starts on that line (only the first %d rows and %d KiB are searched)", o.HeaderLine, sampleRecords, sampleBytes>>10)
+	case l.header == nil && len(sample) == sampleBytes:
+		return fmt.Errorf("no complete header row in the first %d KiB", sampleBytes>>10)
+	case l.header == nil:
+		return errors.New("the input is empty; CSV needs a header row")
+	case !utf8.ValidString(strings.Join(l.header, " ")):
+		return fmt.Errorf("the header in line %d %w", l.headerLine, errNotUTF8)
+	case o.Quoting == "" && o.From == 0 && l.mixesQuoting(sample):
+		return errors.New("some cells are in quotes, but others contain a quote without being quoted; " + quotingAdvice + "; otherwise pass --quoting csv")
+	case o.Quoting == QuotingBackslash && !slices.ContainsFunc(l.header, lacksQuotes):
+		return fmt.Errorf("the header in line %d is in quotes, which --quoting backslash takes as text; pass --quoting csv-backslash", l.headerLine)
+	case o.HeaderLine != 0:
+		return nil
+	case decimalNumber.MatchString(l.header[0]):
+		return fmt.Errorf("line %d starts with a number, so it looks like data; add a header row, or pass --header-line %[1]d", l.headerLine)
+	case len(l.header) == 1 && l.detached && l.header[0] != o.Key:
+		return fmt.Errorf("line %d may be a title or the header; pass --header-line", l.headerLine)
+	}
+	for _, title := range l.titles {
+		o.warn(diag.RowSkipped, "line %d, %.40q, is skipped as a title; the header is in line %d", title.line, title.cells[0], l.headerLine)
+	}
+	return nil
+}
+
+// mixesQuoting reports whether a file seems quoted at first, but the sample goes on to refute
+// that. The rows up to there would be imported without their quotes.
+func (l *layout) mixesQuoting(sample []byte) bool {
+	r := newCellReader(bytes.NewReader(sample), l, "")
+	if !l.mayBeUnquoted() || r.skipTitles() != nil {
+		return false
+	}
+	for {
+		if _, _, err := r.read(); err != nil {
+			return errors.Is(err, csv.ErrBareQuote)
+		}
+	}
+}
+
+func lacksQuotes(cell string) bool {
+	return !strings.HasPrefix(cell, `"`) || !strings.HasSuffix(cell, `"`)
+}
+
+func columnName(cell string) string { return strings.TrimSpace(strings.TrimPrefix(cell, bom)) }
+
+// filled counts the cells that aren't blank.
+func filled(cells []string) (n int) {
+	for _, cell := range cells {
+		if strings.TrimSpace(cell) != "" {
+			n++
+		}
+	}
+	return n
+}

@@ -1,0 +1,251 @@
+package history
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"math"
+	"slices"
+
+	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/luafsm"
+	"github.com/syncsh/syncsh/raft"
+)
+
+// A replay is a separate state that runs the rehearsed scripts.
+type replay struct {
+	machine   *luafsm.Machine // nil if the scripts could not be deployed
+	origin    *luafsm.Version // its state directly before that deploy
+	start     *luafsm.Version // its state directly after that deploy
+	ranChunks bool            // it has run a chunk of exec since
+	hadData   map[string]bool // the objects that had values when that deploy migrated or changed them
+	timersSet map[string]int  // by that deploy, for each object
+}
+
+// deployedCopy returns a copy of t.machine with the scripts deployed, or none if they can't be
+// deployed on its state. It also returns none while a migration is running, because the copy
+// would finish that migration differently.
+func (p *Past) deployedCopy(ctx context.Context, t *tally, scripts []command.Script, final *migrated) (replay, error) {
+	m := t.machine
+	if running, _ := m.Migrations(); running > 0 || m.Index() < t.earlier.skipTo {
+		return replay{}, nil
+	}
+	scripts, err := t.withRetired(ctx, m, scripts)
+	if err != nil {
+		return replay{}, err
+	}
+	if _, err := tryDeploy(m, scripts); err != nil && !t.earlier.current {
+		return replay{}, nil
+	}
+	second, err := p.Copy(m)
+	if err != nil {
+		return replay{}, err
+	}
+	if second.Clock() == 0 { // the timers that the deploy sets would be overdue at once
+		second.Advance(p.firstClock(), 0, nil) // no timer fires, so it can't fail
+	}
+	if t.earlier.current {
+		// The new migrate need understand only the deployed version, so reach that first. If that fails,
+		// it may still understand this one.
+		_ = deployWhole(ctx, second, replacedBy(final.deployed, scripts))
+	}
+	if deployWhole(ctx, second, scripts) != nil {
+		return replay{}, ctx.Err()
+	}
+	before, after := m.Publish(), second.Publish()
+	r := replay{machine: second, origin: before, start: after, hadData: map[string]bool{}, timersSet: timersSet(second, m.NewestTimer())}
+	for _, name := range affectedObjects(before, after) {
+		r.hadData[name] = before.CountValues(name) > 0
+	}
+	return r, nil
+}
+
+// beside replays the log both on t.machine and on a copy with the new scripts deployed. Early
+// history may lack the machine version or the objects that the scripts need, so the copy is
+// made at the first index where the deploy succeeds. It returns that copy, or none if there was
+// no such index.
+//
+// The copy is made anew after a load of an object that the final migration changes. The new methods
+// did not write that data, and the new migrate need not understand the backup's version. The same goes for
+// an undo, whose values have the old form. The calls in its entry are skipped.
+func (p *Past) beside(ctx context.Context, t *tally, scripts []command.Script, final *migrated) (replay, error) {
+	m, compare := t.machine, t.compare
+	t.earlier.current = final.follows(m)
+	second, err := p.deployedCopy(ctx, t, scripts, final)
+	if err != nil {
+		return replay{}, err
+	}
+	real := map[uint64]luafsm.Outcome{} // original outcomes in the current entry, by index
+	m.Observe(func(index uint64, cmd []byte, _ *luafsm.Outcome, was luafsm.Outcome) {
+		if was.Result = bytes.Clone(was.Result); second.machine == nil || postponed(was) {
+			compare(index, cmd, nil, was)
+		}
+		real[index] = was
+	})
+	migrating, _ := m.Migrations()
+	stepped := migrating > 0 // after a stepwise migration, ticks are not comparable: they fire different timers
+	compareSecond := func(index uint64, cmd []byte, _ *luafsm.Outcome, now luafsm.Outcome) {
+		c, _ := command.Decode(cmd)
+		second.ranChunks = second.ranChunks || c.Kind == command.Exec
+		if !stepped || c.Kind != command.Tick {
+			compare(index, cmd, &now, real[index])
+		} else if !postponed(real[index]) {
+			compare(index, cmd, nil, real[index])
+		}
+	}
+	// The log has ticks only for the original timers. Any others fire as soon as they are due before
+	// the original's next one, so that they don't use up those ticks.
+	next := nextTimer(m)
+	catchUp := func() error {
+		return second.machine.Advance(m.Clock(), next, func(_ command.TimerSet, failure []byte) error {
+			if failure != nil {
+				compare(uint64(m.Index()), tick, &luafsm.Outcome{Result: failure}, luafsm.Outcome{Result: noTimerFired, Setup: m.Setup()})
+			}
+			return ctx.Err()
+		})
+	}
+	loadsAffected := func(c *command.Command) bool {
+		return c.CommitsLoad() && final != nil && final.affectsAny(m, c.Objects)
+	}
+	undoesAffected := func(c *command.Command) bool {
+		undo, ok := c.Undo()
+		return ok && final != nil && final.affectsAny(m, undo.Objects)
+	}
+	check, results := p.checked(m), luafsm.Results{Each: nothing}
+	err = p.play(ctx, m, raft.Index(t.To), func(e raft.Entry) (err error) {
+		defer clear(real)
+		before := migrating
+		migrating, _ = m.Migrations()
+		stepped = stepped || migrating > 0
+		codeChanged, undone := hasCommand(e, changesCode), hasCommand(e, undoesAffected)
+		if second.machine != nil && undone {
+			t.skipEntry(e, real)
+		} else if second.machine != nil {
+			replacements := scripts
+			if codeChanged {
+				if replacements, err = t.withRetired(ctx, m, scripts); err != nil {
+					return err
+				}
+			}
+			err = catchUp()
+			second.machine.Observe(compareSecond)
+			second.machine.Apply(redeployed(e, replacements, real), &results)
+			err = cmp.Or(err, second.machine.Err())
+		}
+		if t.earlier.current {
+			t.earlier.until = e.Index
+			clear(t.latest) // the new migrate must not meet the states of these calls
+			t.Unsampled = 0
+		}
+		if codeChanged {
+			t.earlier.current = final.follows(m)
+		}
+		retry := second.machine == nil && (before > 0 && migrating == 0 || codeChanged)
+		if err == nil && (retry || undone || hasCommand(e, loadsAffected)) {
+			if second.origin != nil {
+				second.origin.Release() // m would keep all that it overwrites
+			}
+			second, err = p.deployedCopy(ctx, t, scripts, final)
+		}
+		next = nextTimer(m)
+		return cmp.Or(err, check(e))
+	})
+	if err == nil && second.machine != nil {
+		err = catchUp()
+	}
+	return second, err
+}
+
+// skipEntry counts the calls of an entry as untried, given their original outcomes by index.
+func (t *tally) skipEntry(e raft.Entry, real map[uint64]luafsm.Outcome) {
+	batch, _ := command.ReadBatch(e.Data, e.Span)
+	for i, cmd := range batch.Commands() {
+		index := uint64(e.First()) + uint64(i)
+		if was, ok := real[index]; ok && !postponed(was) { // postponed calls are counted already
+			t.compare(index, cmd, nil, was)
+		}
+	}
+}
+
+// nextTimer returns when m's next timer is due, or the end of time if it has none.
+func nextTimer(m *luafsm.Machine) int64 {
+	if due, ok := m.NextTimer(); ok {
+		return due
+	}
+	return math.MaxInt64
+}
+
+// changesCode reports whether c could let a rejected deploy succeed.
+func changesCode(c *command.Command) bool {
+	switch c.Kind {
+	case command.Upgrade, command.Drop, command.DropAll, command.Setting:
+		return true
+	}
+	return c.Kind.Deploys() || c.CommitsLoad()
+}
+
+func hasCommand(e raft.Entry, matches func(*command.Command) bool) bool {
+	batch, _ := command.ReadBatch(e.Data, e.Span)
+	for _, cmd := range batch.Commands() {
+		if c, _ := command.Decode(cmd); matches(&c) {
+			return true
+		}
+	}
+	return false
+}
+
+// affectsAny reports whether the migration changes one of the given objects of m, or its prototype.
+func (s *migrated) affectsAny(m *luafsm.Machine, objects []string) bool {
+	affected := map[string]bool{}
+	for _, name := range affectedObjects(s.before, s.after) {
+		affected[name] = true
+	}
+	return slices.ContainsFunc(objects, func(name string) bool { return affected[name] || affected[m.Prototype(name)] })
+}
+
+// redeployed returns a copy of e in which each deployed script is replaced by the new
+// script of the same name, if any. It omits calls that were rejected during a migration,
+// because their retries appear later in the log.
+func redeployed(e raft.Entry, scripts []command.Script, real map[uint64]luafsm.Outcome) raft.Entry {
+	batch, err := command.ReadBatch(e.Data, e.Span)
+	if e.Kind != raft.EntryBatch || err != nil {
+		return e
+	}
+	commands := make([][]byte, batch.Count)
+	for i, cmd := range batch.Commands() {
+		if was, ok := real[uint64(e.First())+uint64(i)]; ok && postponed(was) {
+			continue
+		}
+		if c, err := command.Decode(cmd); err == nil && c.Kind.Deploys() {
+			for at, was := range c.Scripts {
+				if k := slices.IndexFunc(scripts, func(s command.Script) bool { return s.Name == was.Name }); k >= 0 {
+					c.Scripts[at] = scripts[k]
+				}
+			}
+			if cmd = command.AppendDeploy(nil, 0, 0, c.Scripts); c.Kind == command.Startup {
+				cmd = command.AppendStartup(nil, c.Node, c.Scripts)
+			}
+		}
+		commands[i] = cmd
+	}
+	e.Data = command.AppendBatch(nil, batch.BatchHead, commands...)
+	return e
+}
+
+// firstClock returns the earliest time in the log, or 0 if there is none.
+func (p *Past) firstClock() (clock int64) {
+	p.files.Entries(1, func(e raft.Entry, _ bool) error { // the replay reports any error
+		if clock = clockOf(e); clock == 0 {
+			return nil
+		}
+		return errEnough
+	})
+	return clock
+}
+
+// tick and noTimerFired stand for the original's side of a timer that only the replay has.
+var (
+	tick         = command.AppendTick(nil)
+	noTimerFired = codec.AppendInt(codec.AppendArrayLen(command.AppendOKHead(nil, 0), 1), 0)
+)

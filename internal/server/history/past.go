@@ -1,0 +1,422 @@
+package history
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/diag"
+	"github.com/syncsh/syncsh/luafsm"
+	"github.com/syncsh/syncsh/persist"
+	"github.com/syncsh/syncsh/raft"
+)
+
+// A Past is the history stored in a data directory. It is not safe for concurrent use.
+type Past struct {
+	// Progress, if set, is called with the number of indexes replayed and an estimated
+	// total.
+	Progress func(done, total uint64)
+	// Doubts holds a warning for each point where a replay did not match a snapshot, or
+	// could not be compared with it.
+	Doubts []diag.Diagnostic
+	// Inexact is set once a replay has not matched a snapshot.
+	Inexact bool
+	// Migrating is set by Blame if the object's stepwise migration had not finished where the
+	// search began. Its changes are then left out.
+	Migrating bool
+	// LongMigration, if not nil, is called when the stepwise migration of a rehearsal has taken
+	// 1,000 steps, 10,000 and so on. Nothing limits their number.
+	LongMigration func(steps int)
+
+	files *persist.Past
+	last  raft.Index // last index in the log
+	sure  raft.Index // highest index known to be committed
+	ended raft.Index // where the log ends, if that is before the newest snapshot; otherwise 0
+	whole bool       // the log starts at index 1
+	memo  *luafsm.Memo
+	at    raft.SnapshotMeta // term and configuration of the latest replay
+	total uint64            // indexes to replay
+	done  uint64
+
+	diverged []persist.Divergence // where the node's own snapshots may be wrong
+}
+
+// MissingError is returned when the directory lacks the requested part of the history.
+type MissingError struct{ Text string }
+
+func (e *MissingError) Error() string { return e.Text }
+
+func missing(format string, args ...any) error { return &MissingError{fmt.Sprintf(format, args...)} }
+
+// errEnough stops an iteration over the log early.
+var errEnough = errors.New("enough")
+
+// Open opens the history in a data directory. A nil f means the OS file system.
+func Open(path string, f persist.FS) (*Past, error) {
+	files, err := persist.OpenPast(path, f)
+	if err != nil {
+		return nil, err
+	}
+	p := &Past{files: files, memo: new(luafsm.Memo)}
+	if err := files.CheckHeaders(); err != nil {
+		p.Doubt(diag.UnverifiedHistory, "%v", err)
+	}
+	if p.diverged, err = files.Divergences(); err != nil {
+		p.Doubt(diag.UnverifiedHistory, "could not check whether the node's state had diverged: %v", err)
+	}
+	foreign, _ := files.Foreign()
+	for _, f := range foreign {
+		p.Doubt(diag.UnverifiedHistory, "%s is ignored, because it belongs to another cluster", f.File)
+		files.Snapshots = slices.DeleteFunc(files.Snapshots, func(s raft.SnapshotMeta) bool { return s.Index == f.Meta.Index && s.Term == f.Meta.Term })
+	}
+	if n := len(files.Snapshots); n > 0 {
+		p.last = files.Snapshots[n-1].Index
+		p.sure = p.last
+	}
+	if starts := files.Starts(); len(starts) > 0 && starts[0] == 0 {
+		err = files.Entries(0, func(e raft.Entry, _ bool) error {
+			p.whole = e.First() == 1 // otherwise it starts after an installed or restored snapshot
+			return errEnough
+		})
+		if err = ignore(err, errEnough); err != nil {
+			return nil, err
+		}
+	}
+	err = files.Entries(p.last, func(e raft.Entry, committed bool) error {
+		if p.last = e.Index; committed {
+			p.sure = e.Index
+		}
+		return nil
+	})
+	p.checkLogReachesSnapshot()
+	return p, err
+}
+
+// checkLogReachesSnapshot adds a warning to Doubts if the newest snapshot is ahead of the log.
+func (p *Past) checkLogReachesSnapshot() {
+	n := len(p.files.Snapshots)
+	if n == 0 || p.last > p.files.Snapshots[n-1].Index {
+		return
+	}
+	if end, err := p.files.LogEnd(); err == nil && end < p.last { // CheckEnd reports the error
+		p.ended = end
+		p.Doubt(diag.UnverifiedHistory, "the log ends at index %d, before the snapshot at %d; unless the node crashed, the log was erased or put back to an earlier copy, "+
+			"so a later state may not be the node's", end, p.last)
+	}
+}
+
+// Cluster returns the id of the node's cluster.
+func (p *Past) Cluster() string { return p.files.Identity.Cluster }
+
+// Last returns the last index in the log and the highest index known to be committed. The
+// commit index may lag, because a node saves it only along with later entries.
+func (p *Past) Last() (last, committed uint64) { return uint64(p.last), uint64(p.sure) }
+
+// CheckEnd returns an error if the end of the log is lost. The index from Last is then not the
+// node's latest. Otherwise it returns the unfinished write that follows that index, or nil.
+func (p *Past) CheckEnd() (*persist.Torn, error) {
+	err := p.files.CheckEnd()
+	return p.files.Torn, err
+}
+
+// HasAfter reports whether the readable log has an entry after index.
+func (p *Past) HasAfter(index uint64) bool {
+	return errors.Is(p.files.Entries(raft.Index(index), func(raft.Entry, bool) error { return errEnough }), errEnough)
+}
+
+// start returns a state machine restored from the newest snapshot at or before the given
+// index. With no such snapshot, it returns an empty machine if the log starts at index 1.
+func (p *Past) start(at raft.Index) (*luafsm.Machine, error) {
+	var first error
+	for _, s := range slices.Backward(p.files.Snapshots) {
+		if s.Index > at {
+			continue
+		}
+		m, err := p.restore(s)
+		if err == nil {
+			p.at = s
+			return m, nil
+		}
+		first = errors.Join(first, err) // deleted or corrupt: try an older one
+	}
+	if !p.whole {
+		return nil, errors.Join(first, missing("history does not go back to index %d%s", at, p.reach()))
+	}
+	p.at = raft.SnapshotMeta{}
+	return luafsm.New(luafsm.Options{Memo: p.memo}), nil
+}
+
+// reach returns a suffix for error messages that says where history begins.
+func (p *Past) reach() string {
+	if len(p.files.Snapshots) == 0 {
+		return ""
+	}
+	first := p.files.Snapshots[0]
+	if starts := p.files.Starts(); len(starts) > 0 { // nothing can be replayed from a snapshot that is older than the log
+		if i, _ := slices.BinarySearchFunc(p.files.Snapshots, starts[0], byIndex); i < len(p.files.Snapshots) {
+			first = p.files.Snapshots[i]
+		}
+	}
+	return fmt.Sprintf(": it starts at index %d; try another node, or keep more history with 'syncsh node --history'", first.Index)
+}
+
+// restore loads a snapshot. If it can't, it also adds a warning to Doubts.
+func (p *Past) restore(s raft.SnapshotMeta) (m *luafsm.Machine, err error) {
+	r, err := p.files.OpenSnapshot(s)
+	if err == nil {
+		defer r.Close()
+		m, err = luafsm.Restore(r, luafsm.Options{Memo: p.memo})
+	}
+	if err != nil {
+		p.Doubt(diag.UnverifiedHistory, "could not verify the replay against the snapshot at index %d: %v", s.Index, err)
+	}
+	return m, err
+}
+
+// Doubt adds a diagnostic to Doubts, unless it is there already.
+func (p *Past) Doubt(code diag.Code, format string, args ...any) {
+	if d := diag.New(code, format, args...); !slices.Contains(p.Doubts, d) {
+		p.Doubts = append(p.Doubts, d)
+	}
+}
+
+// nothing discards a result.
+func nothing(int, []byte) {}
+
+// play applies log entries to m up to the target index. The optional callback runs after
+// every entry. If the target index falls inside a batch, m can't be replayed any further.
+func (p *Past) play(ctx context.Context, m *luafsm.Machine, to raft.Index, each func(e raft.Entry) error) error {
+	if m.Index() >= to {
+		return nil
+	}
+	results := luafsm.Results{Each: nothing}
+	err := p.files.Entries(m.Index(), func(e raft.Entry, _ bool) error {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		if e.First() != m.Index()+1 {
+			return p.gap(m.Index(), e)
+		}
+		if e.Index > to {
+			e = cut(e, to)
+		}
+		m.Apply(e, &results)
+		if m.Err() != nil {
+			return m.Err()
+		}
+		p.at.Term = e.Term
+		if e.Kind == raft.EntryConfig {
+			p.at.Config, _ = raft.DecodeConfiguration(e.Data) // the node has already decoded it
+		}
+		p.played(e)
+		if each != nil {
+			if err := each(e); err != nil {
+				return err
+			}
+		}
+		if e.Index == to {
+			return errEnough
+		}
+		return nil
+	})
+	if errors.Is(err, errEnough) || err != nil {
+		return ignore(err, errEnough)
+	}
+	return missing("the log does not have the entries from %d to %d", m.Index()+1, to)
+}
+
+// gap returns the error for a gap in the log between the given index and entry e.
+func (p *Past) gap(last raft.Index, e raft.Entry) error {
+	goesOn := ""
+	if i, _ := slices.BinarySearchFunc(p.files.Snapshots, e.First()-1, byIndex); i < len(p.files.Snapshots) {
+		goesOn = fmt.Sprintf("; history resumes at index %d", p.files.Snapshots[i].Index)
+	}
+	return missing("indexes %d to %d are missing: history was disabled, a snapshot replaced them, or a file is corrupt%s", p.lastEntryUpTo(last)+1, e.First()-1, goesOn)
+}
+
+// lastEntryUpTo returns the last index in the log that is at most the given one, or 0. A replay
+// may have started from a snapshot within a gap, and then its index is not where the gap begins.
+func (p *Past) lastEntryUpTo(index raft.Index) (last raft.Index) {
+	var from raft.Index // the start of the last segment that begins before index
+	for _, start := range p.files.Starts() {
+		if start < index {
+			from = start
+		}
+	}
+	last = from
+	err := p.files.Entries(from, func(e raft.Entry, _ bool) error {
+		if e.Index > index {
+			return errEnough
+		}
+		last = e.Index
+		return nil
+	})
+	if ignore(err, errEnough) != nil { // the rest of that segment is unknown
+		return index
+	}
+	return last
+}
+
+func ignore(err, what error) error {
+	if errors.Is(err, what) {
+		return nil
+	}
+	return err
+}
+
+func (p *Past) played(e raft.Entry) {
+	const step = 1 << 12
+	n := uint64(e.Span)
+	if e.Skips() { // it takes no time
+		p.total -= min(n, p.total)
+		return
+	}
+	before := p.done
+	if p.done += n; p.Progress != nil && before/step != p.done/step {
+		p.Progress(min(p.done, p.total), p.total)
+	}
+}
+
+func (p *Past) expect(n uint64) { p.done, p.total = 0, n }
+
+// cut returns a copy of e that ends at the given index.
+func cut(e raft.Entry, to raft.Index) raft.Entry {
+	batch, err := command.ReadBatch(e.Data, e.Span)
+	e.Index, e.Span = to, e.Span-uint32(e.Index-to)
+	if err != nil { // a skip or a malformed batch, which has no effect
+		e.Data = nil
+		return e
+	}
+	commands := make([][]byte, batch.Count)
+	for i, cmd := range batch.Commands() {
+		commands[i] = cmd
+	}
+	e.Data = command.AppendBatch(nil, batch.BatchHead, commands[:e.Span]...)
+	return e
+}
+
+// At returns the state machine as it was after applying index.
+func (p *Past) At(ctx context.Context, index uint64) (*luafsm.Machine, error) {
+	to := raft.Index(index)
+	if to > p.last {
+		return nil, missing("index %d does not exist yet: the log ends at %d", index, p.last)
+	}
+	m, err := p.start(to)
+	if err != nil {
+		return nil, err
+	}
+	from := m.Index()
+	p.expect(uint64(to - from))
+	if err := p.play(ctx, m, to, nil); err != nil {
+		return nil, err
+	}
+	return m, nil
+}
+
+// Backup writes the state after index to a backup file.
+func (p *Past) Backup(ctx context.Context, index uint64, path string) (*luafsm.Machine, raft.SnapshotMeta, error) {
+	m, err := p.At(ctx, index)
+	if err != nil {
+		return nil, raft.SnapshotMeta{}, err
+	}
+	v := m.Publish()
+	defer v.Release()
+	meta, err := persist.WriteSnapshotFile(path, raft.SnapshotMeta{Index: m.Index(), Term: p.at.Term, Config: p.at.Config}, v.Dump)
+	return m, meta, err
+}
+
+// First returns the earliest index from which the log can be replayed to its end, and whether
+// the log has other entries before a gap that precedes it.
+func (p *Past) First() (index uint64, afterGap bool, err error) {
+	begin, last := raft.Index(0), raft.Index(0)
+	err = p.files.Entries(0, func(e raft.Entry, _ bool) error {
+		if e.First() != last+1 {
+			begin, afterGap = e.First()-1, last > 0
+		}
+		last = e.Index
+		return nil
+	})
+	switch i, _ := slices.BinarySearchFunc(p.files.Snapshots, begin, byIndex); {
+	case last == 0: // there is only a snapshot
+		begin = p.last
+	case begin > 0 && i < len(p.files.Snapshots):
+		begin = p.files.Snapshots[i].Index
+	}
+	return uint64(begin), afterGap, err
+}
+
+func byIndex(s raft.SnapshotMeta, index raft.Index) int { return cmp.Compare(s.Index, index) }
+
+// clockOf returns the leader's timestamp in e, or 0 if there is none.
+func clockOf(e raft.Entry) int64 {
+	if e.Kind != raft.EntryBatch {
+		return 0
+	}
+	batch, _ := command.ReadBatch(e.Data, e.Span)
+	return batch.Clock
+}
+
+// IndexAt returns the last log index as of ms, a log clock time in Unix milliseconds.
+// Timestamps never decrease, which allows a binary search over the segments.
+func (p *Past) IndexAt(ms int64) (uint64, error) {
+	starts := p.files.Starts()
+	var failed error
+	// Find the last segment whose first timestamp is not after ms.
+	n, _ := slices.BinarySearchFunc(starts, ms, func(from raft.Index, ms int64) int {
+		clock := int64(0)
+		err := p.files.Entries(from, func(e raft.Entry, _ bool) error {
+			if clock = clockOf(e); clock > 0 {
+				return errEnough
+			}
+			return nil
+		})
+		if err = ignore(err, errEnough); err != nil {
+			failed = err
+		}
+		if clock == 0 || clock > ms { // 0 means that no later entry has a timestamp
+			return 1
+		}
+		return -1
+	})
+	if failed != nil {
+		return 0, failed
+	}
+	if n == 0 && !p.whole {
+		return 0, missing("history does not go back to that time%s", p.reach())
+	}
+	last := starts[max(n-1, 0)]
+	var lost error // a gap between the last timestamp read and the next
+	err := p.files.Entries(last, func(e raft.Entry, _ bool) error {
+		if e.First() != last+1 {
+			lost = p.gap(last, e)
+		}
+		switch clock := clockOf(e); {
+		case clock > ms:
+			return cmp.Or(lost, errEnough)
+		case clock > 0:
+			lost = nil
+		}
+		last = e.Index
+		return nil
+	})
+	if err == nil && (lost != nil || last < p.last && p.ended == 0) {
+		return p.indexAfterGap(ms)
+	}
+	return uint64(last), ignore(err, errEnough)
+}
+
+// indexAfterGap is IndexAt for a time after the log's last timestamp, if a gap follows that entry.
+// Only the snapshot that ends the gap can tell whether the missing entries precede that time.
+func (p *Past) indexAfterGap(ms int64) (uint64, error) {
+	m, err := p.At(context.Background(), uint64(p.last)) // it replays no calls
+	if err != nil {
+		return 0, err
+	}
+	if m.Clock() > ms {
+		return 0, missing("that time is in a gap of this node's history, which has only the later state at index %d; try another node", p.last)
+	}
+	return uint64(p.last), nil
+}

@@ -1,0 +1,163 @@
+package history
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/luafsm"
+	"github.com/syncsh/syncsh/raft"
+)
+
+// Each sampled call requires a copy of the state, so a large state gets fewer of them, but
+// at least one per method.
+const (
+	sampledCallsMax = 20        // per method
+	sampledBytesMax = 256 << 20 // all copies together
+)
+
+// A sample holds the latest calls of each method that succeeded with both the old and the new
+// scripts. Instances share the methods of their prototype.
+//
+// In a replay on a separate state, the new scripts read only what they wrote themselves. After
+// a real deploy they read what the old scripts wrote. So each sampled call runs once more, as
+// the first call after a deploy on the state that it originally saw.
+type sample map[string][]sampled
+
+type sampled struct {
+	method *Method
+	index  raft.Index
+	was    luafsm.Outcome // the original one
+}
+
+// add samples a call of method m. It reports whether the call qualifies.
+func (s sample) add(m *Method, c command.Command, index uint64, now, was luafsm.Outcome) bool {
+	if m.OneOff() || decode(was.Result).Code != command.CodeOK || decode(now.Result).Code != command.CodeOK {
+		return false
+	}
+	name := m.definition + ":" + c.Method
+	was.Result = bytes.Clone(was.Result)
+	s[name] = keepLatest(s[name], sampled{m, raft.Index(index), was})
+	return true
+}
+
+// keepLatest appends a call, and drops the oldest if there are too many.
+func keepLatest(calls []sampled, call sampled) []sampled {
+	calls = append(calls, call)
+	return calls[max(len(calls)-sampledCallsMax, 0):]
+}
+
+// choose returns the calls to run on a state of the given size, in log order.
+func (s sample) choose(stateBytes int64) (chosen []sampled) {
+	each := max(int(sampledBytesMax/max(stateBytes*int64(len(s)), 1)), 1)
+	for _, calls := range s {
+		chosen = append(chosen, calls[max(len(calls)-each, 0):]...)
+	}
+	slices.SortFunc(chosen, func(a, b sampled) int { return cmp.Compare(a.index, b.index) })
+	return chosen
+}
+
+// runSample runs each call of t's sample directly after a deploy of the scripts, and adds those that
+// fail to their method's differences.
+func (p *Past) runSample(ctx context.Context, t *tally, scripts []command.Script) error {
+	return p.eachSampled(ctx, t.latest.choose(t.machine.Size()), func(call original) error {
+		now, err := p.runFirst(ctx, t, call, scripts)
+		if err != nil || now == nil {
+			return err
+		}
+		t.Sampled++
+		t.Unsampled--
+		if kind, text := differ(now.Result, call.was.Result); kind == FailsNow {
+			call.method.record(kind, text, uint64(call.index), now.clock, commandOf(call.entry, call.index), now.Result, call.was.Result)
+		}
+		return nil
+	})
+}
+
+// An original is a sampled call in its place in the history.
+type original struct {
+	sampled
+	entry  raft.Entry      // contains the call
+	before *luafsm.Machine // has applied the earlier entries
+}
+
+// eachSampled replays the log, and stops at each of the calls, which are in log order.
+func (p *Past) eachSampled(ctx context.Context, calls []sampled, visit func(original) error) error {
+	if len(calls) == 0 {
+		return nil
+	}
+	m, err := p.start(calls[0].index - 1)
+	if err != nil {
+		return err
+	}
+	p.expect(uint64(calls[len(calls)-1].index - m.Index()))
+	results := luafsm.Results{Each: nothing}
+	err = p.files.Entries(m.Index(), func(e raft.Entry, _ bool) error {
+		if e.First() != m.Index()+1 {
+			return p.gap(m.Index(), e)
+		}
+		for ; len(calls) > 0 && calls[0].index <= e.Index; calls = calls[1:] {
+			if err := visit(original{calls[0], e, m}); err != nil {
+				return err
+			}
+		}
+		if len(calls) == 0 {
+			return errEnough
+		}
+		m.Apply(e, &results)
+		p.played(e)
+		return cmp.Or(m.Err(), ctx.Err())
+	})
+	return ignore(err, errEnough)
+}
+
+// A firstCall is the outcome of a call directly after a deploy.
+type firstCall struct {
+	luafsm.Outcome
+	clock int64
+}
+
+// runFirst runs a call on a copy of its original state, directly after the given deploys. It returns
+// nil if the last of them fails at that point.
+func (p *Past) runFirst(ctx context.Context, t *tally, call original, deploys ...[]command.Script) (ran *firstCall, err error) {
+	e := call.entry
+	second, err := p.Copy(call.before)
+	if err != nil {
+		return nil, err
+	}
+	results := luafsm.Results{Each: nothing}
+	if call.index > e.First() {
+		second.Apply(cut(e, call.index-1), &results)
+	}
+	if running, _ := second.Migrations(); running > 0 {
+		return nil, ctx.Err()
+	}
+	var rejected error
+	for _, scripts := range deploys {
+		if scripts, err = t.withRetired(ctx, second, scripts); err != nil {
+			return nil, err
+		}
+		rejected = deployWhole(ctx, second, scripts)
+	}
+	if rejected != nil {
+		return nil, ctx.Err()
+	}
+	second.Observe(func(_ uint64, _ []byte, _ *luafsm.Outcome, now luafsm.Outcome) {
+		if !postponed(now) {
+			now.Result = bytes.Clone(now.Result)
+			ran = &firstCall{now, second.Clock()}
+		}
+	})
+	second.Apply(only(e, call.index), &results)
+	return ran, ctx.Err()
+}
+
+// only returns a copy of batch e with just the command at the given index.
+func only(e raft.Entry, index raft.Index) raft.Entry {
+	batch, _ := command.ReadBatch(e.Data, e.Span) // the state machine has already decoded it
+	e.Data = command.AppendBatch(nil, batch.BatchHead, commandOf(e, index))
+	e.Index, e.Span = index, 1
+	return e
+}

@@ -1,8 +1,0 @@
-// Package past reconstructs earlier states by replaying the log of a data directory.
-//
-// A Past only reads the directory, so a node may be using it. At returns the state after a
-// log index, Blame finds the calls that changed a path, and Rehearse reruns past calls with
-// different scripts. Each replay starts at a snapshot and compares digests when it reaches
-// the next one. A mismatch means that this build interprets the log differently from the
-// one that ran it. It is reported in Doubts, as is a comparison that could not be made.
-package past
