@@ -294,11 +294,69 @@ func TestRetriesOfWatchesArePaced(t *testing.T) {
 	}
 	failed := &sharedConn{}
 	for range 4 {
-		f, err := c.shared.open(t.Context(), failed, connect)
+		f, err := c.shared.open(t.Context(), "", failed, connect)
 		if err != nil {
 			t.Fatal(err)
 		}
 		f.close()
+	}
+}
+
+// A node that is busy with one user's live queries leaves their requests unanswered. Another user's
+// request must still reach it, and the first user's others follow as it responds.
+func TestOneUserDoesNotTakeAllWatchRequests(t *testing.T) {
+	held := make(chan heldRequest, 8*asksMax)
+	addr := startFakeNode(t, new(wiretest.Node), nil, func(c *wiretest.Conn, r wire.Request, b []byte) []byte {
+		held <- heldRequest{Request: r, conn: c}
+		return b
+	})
+	c := dial(t, Config{Addrs: []string{addr}, Timeout: time.Hour})
+	ctx, cancel := context.WithCancel(t.Context())
+	var opening sync.WaitGroup
+	defer opening.Wait()
+	defer cancel()
+	open := func(user string) {
+		opening.Go(func() {
+			if _, err := c.As(user).Live(ctx, LiveOptions{Object: "o", Method: "search"}); ctx.Err() == nil {
+				t.Errorf("a live query without a result has returned %v", err)
+			}
+		})
+	}
+	for range 2 * asksMax {
+		open("stranger")
+	}
+	var first heldRequest
+	for range userAsksMax {
+		first = receive(t, held)
+	}
+	open("ann")
+	if got := receive(t, held).As; got != "ann" {
+		t.Fatalf("the next request is for %q, want ann", got)
+	}
+	first.respond(t, okResult)
+	if got := receive(t, held).As; got != "stranger" {
+		t.Errorf("after a response, the next request is for %q, want stranger", got)
+	}
+
+	c.shared.mu.Lock()
+	k := c.shared.current
+	c.shared.mu.Unlock()
+	cancel()
+	opening.Wait()
+	awaitNoAskers(t, k)
+}
+
+func awaitNoAskers(t *testing.T, k *sharedConn) {
+	for end := time.Now().Add(wiretest.Patience); ; time.Sleep(time.Millisecond) {
+		k.s.mu.Lock()
+		left := len(k.askers)
+		k.s.mu.Unlock()
+		if left == 0 {
+			return
+		}
+		if time.Now().After(end) {
+			t.Fatalf("%d users are remembered after their watches have ended", left)
+		}
 	}
 }
 

@@ -14,6 +14,9 @@ const (
 	// asksMax limits the watch requests in flight on a shared connection, so that thousands
 	// of watches that fail over at once don't overflow the next node's queue.
 	asksMax = 256
+	// userAsksMax limits those for one user that the client acts for. A live query's request lasts
+	// until it has run, so one user's searches could otherwise keep the others from their turns.
+	userAsksMax = asksMax / 2
 	// reportsPerSync is about how many progress reports cost as much as one sync request.
 	reportsPerSync = 128
 )
@@ -39,14 +42,14 @@ type sharedDial struct {
 
 // open returns a feed on the shared connection, unless that is the one to avoid. It then
 // calls connect, or waits for another watch that is already doing so.
-func (s *sharing) open(ctx context.Context, avoid *sharedConn, connect func(context.Context) (*conn, error)) (feed, error) {
+func (s *sharing) open(ctx context.Context, acting string, avoid *sharedConn, connect func(context.Context) (*conn, error)) (feed, error) {
 	retry := avoid != nil
 	for {
 		s.mu.Lock()
 		if k := s.current; k != nil && k != avoid {
 			k.users++
 			s.mu.Unlock()
-			return k.newFeed(ctx), nil
+			return k.newFeed(ctx, acting), nil
 		}
 		d := s.dial
 		if d == nil {
@@ -55,7 +58,7 @@ func (s *sharing) open(ctx context.Context, avoid *sharedConn, connect func(cont
 			s.mu.Unlock()
 			time.Sleep(pause)
 			k, err := connect(ctx)
-			return s.dialed(ctx, k, err, retry)
+			return s.dialed(ctx, acting, k, err, retry)
 		}
 		s.mu.Unlock()
 		select {
@@ -74,7 +77,7 @@ func (s *sharing) open(ctx context.Context, avoid *sharedConn, connect func(cont
 //
 // A retry delays the next dial even if it succeeded. During an election, the node refuses the
 // watch, which closes the connection, so each waiting watch would otherwise dial one of its own.
-func (s *sharing) dialed(ctx context.Context, dialed *conn, err error, retry bool) (feed, error) {
+func (s *sharing) dialed(ctx context.Context, acting string, dialed *conn, err error, retry bool) (feed, error) {
 	s.mu.Lock()
 	d := s.dial
 	s.dial = nil
@@ -103,7 +106,7 @@ func (s *sharing) dialed(ctx context.Context, dialed *conn, err error, retry boo
 	s.current = k
 	k.users++
 	s.mu.Unlock()
-	return k.newFeed(ctx), nil
+	return k.newFeed(ctx, acting), nil
 }
 
 // start begins to share a connection. The caller holds mu.
@@ -111,6 +114,7 @@ func (s *sharing) start(dialed *conn) *sharedConn {
 	k := &sharedConn{
 		s: s, conn: dialed, asks: make(chan struct{}, asksMax), wake: make(chan struct{}, 1), broken: make(chan struct{}),
 		feeds: map[uint64]*sharedFeed{}, stops: map[uint64]*sharedFeed{}, alone: map[*sharedFeed]uint64{},
+		askers: map[string]*asker{},
 	}
 	if s.byAddr == nil {
 		s.byAddr = map[string]*sharedConn{}
@@ -139,6 +143,7 @@ type sharedConn struct {
 	feeds  map[uint64]*sharedFeed // by request id: the watches that the node has, or may have
 	stops  map[uint64]*sharedFeed // by request id: the stop requests in flight
 	alone  map[*sharedFeed]uint64 // the indexes of syncAlone, until the writer takes them
+	askers map[string]*asker      // by name
 
 	// A sync request normally covers all watches of the connection. At most one of those is
 	// in flight, and the next one serves everyone who has asked in the meantime.

@@ -15,6 +15,7 @@ type sharedFeed struct {
 	k      *sharedConn
 	done   <-chan struct{} // of the watch's context
 	asking bool            // the feed counts against asksMax
+	asker  *asker          // not nil while it counts against userAsksMax
 	req    wire.Request
 	spec   wire.Watch
 
@@ -33,18 +34,61 @@ type sharedFeed struct {
 var errWatchCancelled = errors.New("the watch was cancelled")
 
 // newFeed waits until another request may be sent. The caller has incremented k.users.
-func (k *sharedConn) newFeed(ctx context.Context) *sharedFeed {
+func (k *sharedConn) newFeed(ctx context.Context, acting string) *sharedFeed {
 	f := &sharedFeed{
 		k: k, done: ctx.Done(), frames: make(chan []byte), handler: make(chan func([]byte) error),
 		closed: make(chan struct{}), failed: make(chan error, 1),
 	}
+	if acting != "" {
+		a := k.joinAsker(acting)
+		if !f.acquire(a.asks) {
+			k.leaveAsker(a)
+			return f
+		}
+		f.asker = a
+	}
+	f.asking = f.acquire(k.asks)
+	return f
+}
+
+// acquire waits for a semaphore. It returns false if the watch or its connection has ended, which
+// ask then reports.
+func (f *sharedFeed) acquire(semaphore chan struct{}) bool {
 	select {
-	case k.asks <- struct{}{}:
-		f.asking = true
-	case <-k.broken: // ask reports these two
+	case semaphore <- struct{}{}:
+		return true
+	case <-f.k.broken:
 	case <-f.done:
 	}
-	return f
+	return false
+}
+
+// An asker is a user who has watch requests in flight or waiting.
+type asker struct {
+	name  string
+	asks  chan struct{} // semaphore for userAsksMax
+	feeds int           // those that hold it or wait for it; guarded by sharing.mu
+}
+
+func (k *sharedConn) joinAsker(name string) *asker {
+	k.s.mu.Lock()
+	defer k.s.mu.Unlock()
+	a := k.askers[name]
+	if a == nil {
+		a = &asker{name: name, asks: make(chan struct{}, userAsksMax)}
+		k.askers[name] = a
+	}
+	a.feeds++
+	return a
+}
+
+func (k *sharedConn) leaveAsker(a *asker) {
+	k.s.mu.Lock()
+	defer k.s.mu.Unlock()
+	a.feeds--
+	if a.feeds == 0 {
+		delete(k.askers, a.name)
+	}
 }
 
 func (f *sharedFeed) conn() *conn { return f.k.conn }
@@ -77,6 +121,11 @@ func (f *sharedFeed) doneAsking() {
 	if f.asking {
 		f.asking = false
 		<-f.k.asks
+	}
+	if a := f.asker; a != nil {
+		f.asker = nil
+		<-a.asks
+		f.k.leaveAsker(a)
 	}
 }
 
