@@ -1,0 +1,32 @@
+//go:build unix
+
+package e2e
+
+import "testing"
+
+// TestProductionPage follows docs/PRODUCTION.md from creating a key to a program's call with its own
+// login. make test stops before Python.
+func TestProductionPage(t *testing.T) {
+	t.Parallel()
+	if steps, nodes := runDocument(t, "docs/PRODUCTION.md"); !t.Failed() && (steps < 20 || nodes != 3) {
+		t.Errorf("%d steps and %d nodes: are the blocks not recognised?", steps, nodes)
+	}
+}
+
+// TestBackupPage follows docs/BACKUP.md. It restores a backup as three voters, and then recovers
+// from the loss of two of them.
+func TestBackupPage(t *testing.T) {
+	t.Parallel()
+	if steps, nodes := runDocument(t, "docs/BACKUP.md"); !t.Failed() && (steps < 20 || nodes != 5) {
+		t.Errorf("%d steps and %d nodes: are the blocks not recognised?", steps, nodes)
+	}
+}
+
+// TestTroubleshootingPage runs the recipes in docs/TROUBLESHOOTING.md that end in a restore: the one
+// for a wrong clock, and the one for a deleted data directory.
+func TestTroubleshootingPage(t *testing.T) {
+	t.Parallel()
+	if steps, nodes := runDocument(t, "docs/TROUBLESHOOTING.md"); !t.Failed() && (steps < 15 || nodes != 3) {
+		t.Errorf("%d steps and %d nodes: are the blocks not recognised?", steps, nodes)
+	}
+}
