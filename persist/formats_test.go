@@ -11,7 +11,7 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// The helpers below build data files by following the format specification in docs/FORMATS.md,
+// The helpers below build data files by following the format specification in docs/internals/FORMATS.md,
 // without using any function or constant of this package. If the test fails, the specification and
 // the code disagree.
 
@@ -129,7 +129,7 @@ func handEncodedSnapshot() []byte {
 	return b
 }
 
-// TestFormatTables checks that a directory built byte by byte from docs/FORMATS.md loads, and has
+// TestFormatTables checks that a directory built byte by byte from docs/internals/FORMATS.md loads, and has
 // the contents that the document says those bytes encode.
 func TestFormatTables(t *testing.T) {
 	m := NewMemFS()

@@ -160,7 +160,7 @@ func TestStorageFlips(t *testing.T) {
 // TestStorageCuts does two things at each byte offset of a segment file. First it truncates the
 // file there, which Load must reject. Then it instead zeroes the rest of the file, as if the disk
 // had lost the last writes. Load must not invent entries, and must report any data that it discards
-// unless that data is all zeros. docs/FORMATS.md describes these rules.
+// unless that data is all zeros. docs/internals/FORMATS.md describes these rules.
 func TestStorageCuts(t *testing.T) {
 	x := buildFullLog(t)
 	counts, zeroed := newTally(t, "file cut at byte"), newTally(t, "zeros from byte on")

@@ -10,7 +10,7 @@ import (
 )
 
 // tally counts how often each outcome occurs in an exhaustive test. The test logs the counts, so
-// that they can be quoted in docs/EVIDENCE.md.
+// that they can be quoted in docs/internals/EVIDENCE.md.
 type tally struct {
 	mu     sync.Mutex
 	counts map[string]int

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// A configuration is encoded as docs/FORMATS.md specifies. Logs, snapshots and messages all use
+// A configuration is encoded as docs/internals/FORMATS.md specifies. Logs, snapshots and messages all use
 // this encoding.
 func TestConfigurationBytes(t *testing.T) {
 	c := Configuration{

@@ -11,7 +11,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// size returns the size of a section with m's content. It is written from docs/FORMATS.md,
+// size returns the size of a section with m's content. It is written from docs/internals/FORMATS.md,
 // independently of size.go.
 func (m *modelTable) size(discount bool) int64 { return m.sizeAs(false, discount) }
 

@@ -32,7 +32,7 @@ var (
 	modulePath        = regexp.MustCompile("`([a-z.]+\\.[a-z]+/[^`]+)`")
 )
 
-// TestDependenciesAreListed checks that the Dependencies section of docs/ARCHITECTURE.md lists
+// TestDependenciesAreListed checks that the Dependencies section of docs/internals/ARCHITECTURE.md lists
 // exactly the modules that go.mod requires directly.
 func TestDependenciesAreListed(t *testing.T) {
 	findAll := func(re *regexp.Regexp, file, startMarker string) (all []string) {
@@ -48,8 +48,8 @@ func TestDependenciesAreListed(t *testing.T) {
 		return all
 	}
 	required := findAll(directRequirement, "go.mod", "\n")
-	listed := findAll(modulePath, "docs/ARCHITECTURE.md", "\n## Dependencies\n")
+	listed := findAll(modulePath, "docs/internals/ARCHITECTURE.md", "\n## Dependencies\n")
 	if len(required) == 0 || !slices.Equal(required, listed) {
-		t.Errorf("go.mod requires\n\t%v\ndocs/ARCHITECTURE.md lists\n\t%v", required, listed)
+		t.Errorf("go.mod requires\n\t%v\ndocs/internals/ARCHITECTURE.md lists\n\t%v", required, listed)
 	}
 }

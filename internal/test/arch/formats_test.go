@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// formats lists the versioned formats in docs/FORMATS.md. Each entry gives the format's row in that
+// formats lists the versioned formats in docs/internals/FORMATS.md. Each entry gives the format's row in that
 // document's table, and the Go file and constant that define its version.
 var formats = []struct{ row, file, constant string }{
 	{"batch", "internal/command/command.go", "batchVersion"},
@@ -21,10 +21,10 @@ var formats = []struct{ row, file, constant string }{
 	{"client and peer protocols", "internal/wire/version.go", "Version"},
 }
 
-// The version numbers in docs/FORMATS.md must match the constants in the code. The test checks the
+// The version numbers in docs/internals/FORMATS.md must match the constants in the code. The test checks the
 // document's table of formats, and the sentence that states the network protocols' version.
 func TestFormatVersions(t *testing.T) {
-	b, err := os.ReadFile("../../../docs/FORMATS.md")
+	b, err := os.ReadFile("../../../docs/internals/FORMATS.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -39,13 +39,13 @@ func TestFormatVersions(t *testing.T) {
 	}
 	for _, f := range formats {
 		if got, want := stated[f.row], constantIn(t, f.file, f.constant); got != want {
-			t.Errorf("%s: docs/FORMATS.md says version %d, %s of %s is %d", f.row, got, f.constant, f.file, want)
+			t.Errorf("%s: docs/internals/FORMATS.md says version %d, %s of %s is %d", f.row, got, f.constant, f.file, want)
 		}
 	}
 	wire := strconv.Itoa(constantIn(t, "internal/wire/version.go", "Version"))
 	for _, text := range []string{"Both protocols have version " + wire + ".", "| version of the greeting, 4 |"} {
 		if !strings.Contains(doc, text) {
-			t.Errorf("docs/FORMATS.md does not say %q", text)
+			t.Errorf("docs/internals/FORMATS.md does not say %q", text)
 		}
 	}
 }

@@ -12,7 +12,7 @@ import (
 
 var (
 	link     = regexp.MustCompile(`\]\(([^) ]+)\)`)
-	pageName = regexp.MustCompile(`docs/[A-Za-z-]+\.md`)
+	pageName = regexp.MustCompile(`docs/(?:internals/)?[A-Za-z-]+\.md`)
 	fileName = regexp.MustCompile("`([a-z0-9_]+/[a-z0-9_/.-]+\\.(?:go|md|lua|txt))`")
 	fenced   = regexp.MustCompile("(?ms)^```.*?^```")
 	notSlug  = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
@@ -83,9 +83,9 @@ func brokenLinks(dir, path, text string, read func(string) ([]byte, error)) (wro
 	return wrong
 }
 
-// TestArchitectureNames checks that the functions named in docs/ARCHITECTURE.md exist.
+// TestArchitectureNames checks that the functions named in docs/internals/ARCHITECTURE.md exist.
 func TestArchitectureNames(t *testing.T) {
-	page, err := os.ReadFile(filepath.Join(moduleRoot(t), "docs/ARCHITECTURE.md"))
+	page, err := os.ReadFile(filepath.Join(moduleRoot(t), "docs/internals/ARCHITECTURE.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -105,7 +105,7 @@ func TestArchitectureNames(t *testing.T) {
 	})
 	for name, found := range names {
 		if !found {
-			t.Errorf("docs/ARCHITECTURE.md names %s, which is not there", name)
+			t.Errorf("docs/internals/ARCHITECTURE.md names %s, which is not there", name)
 		}
 	}
 	if err != nil || len(names) < 5 {

@@ -41,7 +41,7 @@ func TestDamagedTail(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const headerSize = 24 // size of a log record's header; see docs/FORMATS.md
+	const headerSize = 24 // size of a log record's header; see docs/internals/FORMATS.md
 	b[last.Offset+headerSize+5] ^= 1
 	if err := os.WriteFile(path, b, 0o600); err != nil {
 		t.Fatal(err)
