@@ -27,6 +27,10 @@ return values. Use it to repair data without deploying a method.
 The chunk receives further arguments as ..., parsed as by 'syncsh call'. Its
 budget is the setting deploy_instructions. It requires the deploy permission.
 
+A chunk has no self, and can't use the REPL's variables or require a deployed
+module. It can set timers and emit events only through methods. Its print writes
+to the node's log.
+
 'syncsh eval' is different: it runs Lua in the client, one request per call.`,
 		Example: `  syncsh exec --dry-run 'bank.cents.ann = bank.cents.ann - 500'
   syncsh exec 'local who, n = ... bank.cents[who] = bank.cents[who] - n' ann 500

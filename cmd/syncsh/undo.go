@@ -27,8 +27,15 @@ func newUndo() *cobra.Command {
 		Long: `Replays the history without a mistake, and makes the objects equal to the result
 in one transaction, while the cluster keeps serving. Other calls wait briefly for
 that transaction. INDEX is the log index of a call, a chunk or a deploy, as
-'syncsh blame' and 'syncsh scripts' show it. For a deploy, first deploy the
-correction, and pass its index as --fix: the later calls then run with it.
+'syncsh blame' and 'syncsh scripts --json' show it. For a deploy, first deploy the
+correction or roll back, and pass that index as --fix: the later calls then run
+with it. --fix replaces only the scripts that both deploys changed.
+
+A replayed call has its real index, time, random numbers, caller and timer ids.
+Timers fire when they really did, and those that the mistake set are cancelled. A
+call that is identical to the mistake and changed nothing is taken for a
+duplicate, and left out too. If another undo has run since the mistake, add its
+arguments to this one.
 
 If a later call would have failed, or depends on the mistake in another way, the
 command names it, changes nothing and exits with 1. If later calls would only have
@@ -38,7 +45,12 @@ leases and ledgers are never rewritten: --keep them, and use their methods.
 
 Run it on the host of a node that keeps history. It requires the deploy permission,
 and memory for two copies of the state. Repeating it is safe, also after an unknown
-outcome. For a drop, a load or a stepwise migration, use 'syncsh load --at'.`,
+outcome. For a drop, a load or a stepwise migration, use 'syncsh load --at'.
+
+The repair must fit the quota and the budget of one 'syncsh exec'; the error names
+the setting to raise. The command refuses to run if its memory would endanger a
+node on the same host. Until all members run release 0.9, it succeeds only while
+nobody writes.`,
 		Example: `  syncsh undo 1207 --data data/n1 --dry-run
   syncsh undo 1207 1215 --data data/n1 --yes
   syncsh undo 5120 --import --data data/n1
