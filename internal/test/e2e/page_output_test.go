@@ -42,8 +42,9 @@ var (
 	// quotedLine matches a single string as a terminal shows it, in quotes.
 	quotedLine = regexp.MustCompile(`^"([^"]*)"$`)
 	padding    = regexp.MustCompile(`  +`)
-	// indexArguments matches the arguments of a command that are log indexes.
-	indexArguments = regexp.MustCompile(`(syncsh (undo|at|diff)|--(at|fix|from|to|since|until))([ =]\d+\b)+`)
+	// indexArguments matches the arguments of a command that are log indexes, including the 17
+	// in "--at $((17 - 1))".
+	indexArguments = regexp.MustCompile(`(syncsh (undo|at|diff)|--(at|fix|from|to|since|until))([ =](\$\(\()?\d+\b)+`)
 	digits         = regexp.MustCompile(`\d+`)
 )
 

@@ -3,32 +3,15 @@
 package e2e
 
 import (
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"testing"
 )
 
-// TestREPLPage runs the examples in docs/REPL.md.
-func TestREPLPage(t *testing.T) {
-	t.Parallel()
-	if steps, nodes := runDocument(t, "docs/REPL.md"); !t.Failed() && (steps < 4 || nodes != 1) {
-		t.Errorf("%d steps and %d nodes were found", steps, nodes)
-	}
-}
-
 // TestSubscriptionsPage runs the examples in docs/SUBSCRIPTIONS.md.
 func TestSubscriptionsPage(t *testing.T) {
 	t.Parallel()
 	if steps, nodes := runDocument(t, "docs/SUBSCRIPTIONS.md"); !t.Failed() && (steps < 10 || nodes != 1) {
-		t.Errorf("%d steps and %d nodes were found", steps, nodes)
-	}
-}
-
-// TestDataPage runs the code and the commands of docs/DATA.md.
-func TestDataPage(t *testing.T) {
-	t.Parallel()
-	if steps, nodes := runDocument(t, "docs/DATA.md"); !t.Failed() && (steps < 15 || nodes != 1) {
 		t.Errorf("%d steps and %d nodes were found", steps, nodes)
 	}
 }
@@ -65,35 +48,6 @@ func TestHTTPPage(t *testing.T) {
 	}
 }
 
-// TestHistory runs the walkthrough in docs/HISTORY.md, which traces a wrong
-// balance back to a deploy.
-func TestHistory(t *testing.T) {
-	t.Parallel()
-	if steps, nodes := runDocument(t, "docs/HISTORY.md"); !t.Failed() && (steps < 15 || nodes != 1) {
-		t.Errorf("docs/HISTORY.md has only %d commands that can be run, and %d nodes", steps, nodes)
-	}
-}
-
-// TestMigrationsPage follows docs/MIGRATIONS.md, which finds a mistake in three ways.
-func TestMigrationsPage(t *testing.T) {
-	t.Parallel()
-	if steps, nodes := runDocument(t, "docs/MIGRATIONS.md"); !t.Failed() && (steps < 10 || nodes != 1) {
-		t.Errorf("%d steps and %d nodes: are the blocks not recognised?", steps, nodes)
-	}
-}
-
-// TestLoadPage follows the recipes in docs/LOAD.md, while other calls arrive. The
-// page waits for the second cluster's node itself, so that node is not counted.
-func TestLoadPage(t *testing.T) {
-	if _, err := exec.LookPath("jq"); err != nil {
-		t.Skip("docs/LOAD.md needs jq")
-	}
-	t.Parallel()
-	if steps, nodes := runDocument(t, "docs/LOAD.md"); !t.Failed() && (steps < 30 || nodes != 1) {
-		t.Errorf("%d steps and %d nodes: are the blocks not recognised?", steps, nodes)
-	}
-}
-
 // TestSecurity follows docs/SECURITY.md from creating a key to making a call as
 // a user.
 func TestSecurity(t *testing.T) {
@@ -113,6 +67,9 @@ func TestExamples(t *testing.T) {
 	for _, p := range pages {
 		name := filepath.Base(filepath.Dir(p))
 		t.Run(name, func(t *testing.T) {
+			if name == "move" {
+				requireJQ(t)
+			}
 			t.Parallel()
 			if steps, _ := runDocument(t, "examples/"+name+"/README.md"); !t.Failed() && steps < 5 {
 				t.Errorf("%d steps: are the blocks not recognised?", steps)
@@ -156,9 +113,10 @@ func TestDocumentRunner(t *testing.T) {
 	var indexes logIndexes
 	indexes.match("repaired at index 11\n", []string{"repaired at index 9"})
 	for command, want := range map[string]string{
-		"syncsh undo 9 8 --fix 9":    "syncsh undo 11 8 --fix 11",
-		"syncsh load --at=9 -n 9":    "syncsh load --at=11 -n 9",
-		"syncsh call credit spend 9": "syncsh call credit spend 9",
+		"syncsh undo 9 8 --fix 9":     "syncsh undo 11 8 --fix 11",
+		"syncsh load --at=9 -n 9":     "syncsh load --at=11 -n 9",
+		"syncsh load --at $((9 - 9))": "syncsh load --at $((11 - 9))",
+		"syncsh call credit spend 9":  "syncsh call credit spend 9",
 	} {
 		if got := indexes.translate(command); got != want {
 			t.Errorf("%s is run as %s, want %s", command, got, want)

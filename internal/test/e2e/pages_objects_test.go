@@ -1,0 +1,61 @@
+//go:build unix
+
+package e2e
+
+import (
+	"os/exec"
+	"testing"
+)
+
+// runWithOneNode runs a page that starts one node, and checks that its blocks were recognised.
+func runWithOneNode(t *testing.T, file string, stepsMin int) {
+	t.Helper()
+	if steps, nodes := runDocument(t, file); !t.Failed() && (steps < stepsMin || nodes != 1) {
+		t.Errorf("%s has %d steps and %d nodes, want at least %d steps and 1 node", file, steps, nodes, stepsMin)
+	}
+}
+
+// requireJQ skips the test of a page whose commands use jq, if that is not installed.
+func requireJQ(t *testing.T) {
+	t.Helper()
+	if _, err := exec.LookPath("jq"); err != nil {
+		t.Skip("the page needs jq")
+	}
+}
+
+// TestREPLPage runs Lua as a client, from arguments and from a pipe.
+func TestREPLPage(t *testing.T) {
+	t.Parallel()
+	runWithOneNode(t, "docs/REPL.md", 5)
+}
+
+// TestDataPage pages through an indexed table, and exports it.
+func TestDataPage(t *testing.T) {
+	t.Parallel()
+	runWithOneNode(t, "docs/DATA.md", 12)
+}
+
+// TestImportPage imports rows, and resumes after a bad one.
+func TestImportPage(t *testing.T) {
+	t.Parallel()
+	runWithOneNode(t, "docs/IMPORT.md", 8)
+}
+
+// TestHistoryPage runs each command that reads the history, and restores a past state.
+func TestHistoryPage(t *testing.T) {
+	t.Parallel()
+	runWithOneNode(t, "docs/HISTORY.md", 10)
+}
+
+// TestMigrationsPage finds a mistake in three ways, and repairs it with undo and with load.
+func TestMigrationsPage(t *testing.T) {
+	requireJQ(t)
+	t.Parallel()
+	runWithOneNode(t, "docs/MIGRATIONS.md", 18)
+}
+
+// TestLoadPage undoes a call, and loads an object that was dropped.
+func TestLoadPage(t *testing.T) {
+	t.Parallel()
+	runWithOneNode(t, "docs/LOAD.md", 13)
+}
