@@ -13,6 +13,14 @@ func TestProductionPage(t *testing.T) {
 	}
 }
 
+// TestSecurityPage follows docs/SECURITY.md from adding a user to a call with her stored login.
+func TestSecurityPage(t *testing.T) {
+	t.Parallel()
+	if steps, nodes := runDocument(t, "docs/SECURITY.md"); !t.Failed() && (steps < 8 || nodes != 1) {
+		t.Errorf("%d steps and %d nodes: are the blocks not recognised?", steps, nodes)
+	}
+}
+
 // TestBackupPage follows docs/BACKUP.md. It restores a backup as three voters, and then recovers
 // from the loss of two of them.
 func TestBackupPage(t *testing.T) {

@@ -48,15 +48,6 @@ func TestHTTPPage(t *testing.T) {
 	}
 }
 
-// TestSecurity follows docs/SECURITY.md from creating a key to making a call as
-// a user.
-func TestSecurity(t *testing.T) {
-	t.Parallel()
-	if steps, nodes := runDocument(t, "docs/SECURITY.md"); !t.Failed() && (steps < 10 || nodes != 3) {
-		t.Errorf("%d steps and %d nodes: are the blocks not recognised?", steps, nodes)
-	}
-}
-
 // TestExamples runs the commands in each example's README, and checks that their output is what the
 // README shows.
 func TestExamples(t *testing.T) {
