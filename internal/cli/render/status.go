@@ -220,7 +220,7 @@ func WriteScripts(w io.Writer, list []api.ScriptEntry) {
 		fmt.Fprintln(w, "no scripts are deployed")
 		return
 	}
-	rows := [][]string{{"SCRIPT", "BYTES", "SHA256", "DEPLOYED", "BY", "OBJECTS"}}
+	rows := [][]string{{"SCRIPT", "BYTES", "SHA256", "DEPLOYED", "BY", "INDEX", "OBJECTS"}}
 	for _, sc := range list {
 		var names []string
 		for _, o := range sc.Objects {
@@ -230,7 +230,11 @@ func WriteScripts(w io.Writer, list []api.ScriptEntry) {
 		if !sc.Time.IsZero() {
 			deployed = sc.Time.Format(time.RFC3339)
 		}
-		rows = append(rows, []string{sc.Name, fmt.Sprint(sc.Bytes), sc.Hash[:12], deployed, cmp.Or(sc.By, "-"), strings.Join(names, " ")})
+		index := "-"
+		if sc.Index != 0 {
+			index = fmt.Sprint(sc.Index)
+		}
+		rows = append(rows, []string{sc.Name, fmt.Sprint(sc.Bytes), sc.Hash[:12], deployed, cmp.Or(sc.By, "-"), index, strings.Join(names, " ")})
 	}
 	table(w, rows)
 }
