@@ -2,11 +2,14 @@ package undo
 
 import (
 	"fmt"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/test/cluster"
 	"github.com/syncsh/syncsh/internal/test/memnet"
@@ -29,6 +32,9 @@ function Bank.replicated:richest() self:add(self.cents.ann > self.cents.bob and 
 function Bank.replicated:topup(id, who, n)
   if not self.seen[id] then self.seen[id] = true self:add(who, n) end
 end
+function Bank.replicated:set(who, n) self.cents[who] = n end
+function Bank.replicated:book(seat) assert(not self.seen[seat], "taken") self.seen[seat] = select(2, caller()) end
+function Bank.replicated:reward(who) if self.cents[who] > 1000 then after(1, "add", "bob", 5) end end
 function Bank.replicated:counted(...) self.calls = self.calls + 1 self:topup(...) end
 function Bank.replicated:stamped(...) self.calls = index() self:topup(...) end
 function Bank.replicated:stamp(id)
@@ -86,6 +92,49 @@ func TestLaterCalls(t *testing.T) {
 			s.expectBlock(s.options(bad), "chunk exec")
 			s.mustUndo(s.options(bad, repair))
 			s.expect("bank.cents.ann", "1000")
+		}},
+		{"block if they overwrote a damaged value by hand", func(s *scene) {
+			bad := s.exec("bank.cents.ann = 0")
+			s.call("bank:add", "ann", 50)
+			repair := s.exec("bank.cents.ann = 1000")
+			s.expectBlock(s.options(bad), "chunk exec")
+			s.mustUndo(s.options(bad, repair))
+			s.expect("bank.cents.ann", "1050")
+		}},
+		{"block likewise if they share a log entry with the mistake", func(s *scene) {
+			var calls sync.WaitGroup
+			var indexes [8]uint64
+			for i := range indexes {
+				calls.Go(func() {
+					indexes[i], _ = s.send(command.AppendExec(nil, fmt.Sprint("bank.cents.ann = ", i), codec.AppendArrayLen(nil, 0)))
+				})
+			}
+			calls.Wait()
+			slices.Sort(indexes[:])
+			s.expectBlock(s.options(indexes[6]), "chunk exec")
+		}},
+		{"may be chunks that change values beside the damage, or after it is gone", func(s *scene) {
+			bad := s.exec("bank.cents = {ann = 0, bob = 1000} bank.calls = 7")
+			s.exec("bank.cents.bob, bank.cents.carl = 1, 2")
+			s.call("bank:set", "ann", 3)
+			s.exec("bank.cents.ann = 4")
+			s.mustUndo(s.options(bad))
+			s.expect("{bank.cents, bank.calls}", `[{"ann":4,"bob":1,"carl":2},0]`)
+		}},
+		{"differ if they set a timer only because of the mistake", func(s *scene) {
+			bad := s.call("bank:add", "ann", 500)
+			s.call("bank:reward", "ann")
+			time.Sleep(2 * time.Second)
+			s.expectDifference(s.options(bad), "no_timer bank:reward")
+			s.expect("bank.cents.bob", "1000")
+		}},
+		{"of another user are no duplicates", func(s *scene) {
+			result, err := s.client.As("carl").Exec(s.t.Context(), client.OpPropose, client.Linearizable, s.encodeCall("bank:book", "a1"))
+			s.must(err)
+			if _, err := s.client.As("dora").Call(s.t.Context(), "bank", "book", "a1"); err == nil {
+				s.t.Fatal("the seat was booked twice")
+			}
+			s.expectDifference(s.options(result.Index), "failed bank:book")
 		}},
 		{"differ in their results, events, new values and paths", func(s *scene) {
 			bad := s.call("bank:add", "ann", 500)
@@ -177,6 +226,48 @@ func TestTimers(t *testing.T) {
 			s.call("bank:stop", "a")
 			s.mustUndo(s.options(bad))
 			s.expect("bank.cents.bob", "1001")
+		}},
+		{"that had failed block too, if the mistake cancelled them", func(s *scene) {
+			s.call("bank:later", "a", 1, "spend", "ann", 5000)
+			time.Sleep(2 * time.Second)
+			bad := s.call("bank:stop", "a")
+			s.expectBlock(s.options(bad), "missing_timer bank:spend")
+			s.exec("cancel(bank.holds.a)")
+			s.mustUndo(s.options(bad))
+			s.call("bank:later", "a", 1, "spend", "ann", 5000)
+			time.Sleep(2 * time.Second)
+			bad = s.call("bank:stop", "a")
+			_, err := s.client.RetryTimers(s.t.Context(), 0)
+			s.must(err)
+			s.exec("cancel(bank.holds.a)")
+			s.expectBlock(s.options(bad), "missing_timer bank:spend")
+		}},
+		{"that a page of discarded ones did not reach still count", func(s *scene) {
+			bad := s.exec(`for n = 1, 1000 do bank:later("a", 0, "spend", "ann", 9999) end`)
+			s.call("bank:later", "b", 0, "spend", "ann", 1500)
+			time.Sleep(time.Minute)
+			s.mustSend(command.AppendTimersAfter(nil, command.DiscardTimers, 0))
+			s.call("bank:add", "ann", 1000)
+			_, err := s.client.RetryTimers(s.t.Context(), 0)
+			s.must(err)
+			time.Sleep(time.Second)
+			s.mustUndo(s.options(bad))
+			s.expect("bank.cents.ann", "500")
+		}},
+		{"that a bad deploy held up differ only if they never fired", func(s *scene) {
+			s.call("bank:later", "a", 1, "set", "ann", 5)
+			s.call("bank:later", "b", 1, "set", "bob", 7)
+			o := s.options(s.deploy("bank.lua", strings.Replace(bank, ":set(", ":put(", 1)))
+			time.Sleep(2 * time.Second)
+			_, err := s.client.DiscardTimers(s.t.Context(), 1)
+			s.must(err)
+			o.Fix = s.deploy("bank.lua", bank)
+			time.Sleep(time.Second)
+			differences := s.expectRefusal(o, "not confirmed").Differences
+			s.expectFindings(differences, "failed bank:set")
+			if differences[0].Count != 1 {
+				s.t.Errorf("%d timers are reported, expected the discarded one", differences[0].Count)
+			}
 		}},
 		{"that were never set block", func(s *scene) {
 			bad := s.exec("bank.cents.ann = 0")
@@ -309,6 +400,15 @@ function Shop.replicated:sell() self.total = self.total + self.price * %s end`, 
 			s.must(s.client.Drop(s.t.Context(), "stray"))
 			s.mustUndo(fixing(s.options(bad), fix))
 		}},
+		{"may bring back a dropped script", func(s *scene) {
+			s.deploy("shop.lua", shop(1, "0", "10"))
+			call := s.call("bank:add", "ann", 500)
+			s.must(s.client.Drop(s.t.Context(), "shop"))
+			bad := s.deploy("shop.lua", shop(1, "0", "10"))
+			s.call("shop:sell")
+			s.mustUndo(fixing(s.options(call, bad), s.deploy("shop.lua", shop(1, "0", "1"))))
+			s.expect("{bank.cents.ann, shop.total}", "[1000,2.5]")
+		}},
 		{"after the mistake migrate the repaired data", func(s *scene) {
 			s.deploy("shop.lua", shop(1, "0", "1"))
 			bad := s.exec("shop.price = 9")
@@ -351,6 +451,19 @@ func TestMistakes(t *testing.T) {
 			s.mustUndo(s.options(repair))
 			s.expect("bank.cents.ann", "1001")
 		}},
+		{"may be an import that shares rows with its correction", func(s *scene) {
+			importRows := func(dora int) uint64 {
+				opened, err := s.client.Exec(s.t.Context(), client.OpPropose, client.Linearizable, command.AppendOpenOrdered(nil))
+				s.must(err)
+				s.mustSend(command.AppendIn(nil, s.encodeCall("bank:set", "carl", 5), command.OpenedSession(opened), 1, 0))
+				return s.mustSend(command.AppendIn(nil, s.encodeCall("bank:set", "dora", dora), command.OpenedSession(opened), 2, 0))
+			}
+			o := s.options(importRows(700))
+			o.Import = true
+			importRows(7)
+			s.expectDifference(o, "repeats bank:set")
+			s.expect("{bank.cents.carl, bank.cents.dora}", "[5,7]")
+		}},
 		{"may be an import, among other calls of its method", func(s *scene) {
 			importRows := func(amounts ...int) (last uint64) {
 				opened, err := s.client.Exec(s.t.Context(), client.OpPropose, client.Linearizable, command.AppendOpenOrdered(nil))
@@ -381,6 +494,21 @@ func TestValues(t *testing.T) {
 			s.exec(`bank.odd = {0/0, 1/0, "\255", [true] = {}, [false] = false, [1.5] = {{{1}}}, [10] = 2, [""] = 3}`)
 			s.mustUndo(s.options(s.exec("bank.odd = {1, [true] = 1, [7] = {}, x = 0/0}")))
 			s.expect(`{table.size(bank.odd), tostring(bank.odd[1]), bank.odd[1.5], bank.odd[false]}`, `[8,"nan",[[[1]]],false]`)
+		}},
+		{"keep the sign of a zero", func(s *scene) {
+			s.exec("bank.odd = {0, 0/0}")
+			before := s.read("{tostring(1 / bank.odd[1]), tostring(bank.odd[2])}")
+			s.mustUndo(s.options(s.exec("bank.odd = {-1 / math.huge, -(0/0)}")))
+			s.expect("{tostring(1 / bank.odd[1]), tostring(bank.odd[2])}", before)
+		}},
+		{"follow a table that later calls have moved", func(s *scene) {
+			s.deploy("mover.lua", `local M = object "mover"
+function M:init() self.open, self.done = {{n = 1}, {n = 2}, {n = 3}}, {} end
+function M.replicated:finish() local row = table.remove(self.open, 1) self.done[#self.done + 1] = row row.n = row.n * 10 end`)
+			bad := s.exec("mover.open[1].n, mover.open[3].n = 0, 0")
+			s.call("mover:finish")
+			s.expectDifference(s.options(bad), "other_value mover:finish")
+			s.expect("mover", `{"done":[{"n":10}],"open":[{"n":2},{"n":3}]}`)
 		}},
 		{"keep the form that they show once they are emptied", func(s *scene) {
 			s.exec(`local list, map = ... list[1], map[1], map[5] = "a", nil, "e" bank.row = {list = list, map = map}`, []any{}, map[int]any{1: "x"})

@@ -71,8 +71,9 @@ var wordings = map[undo.Kind]struct{ what, advice string }{
 
 	undo.OtherPaths:  {"would have changed other paths", "the replay's changes replace theirs; --keep a counter of ids, or a list that only grows"},
 	undo.OtherValue:  {"would have stored something else", "the value is rewritten; --keep it if clients rely on it, as on an invoice"},
-	undo.OtherResult: {"would have returned something else", "their callers are not told; --keep a counter whose ids they hold"},
+	undo.OtherResult: {"would have returned something else", "their callers are not told; if the results are ids, --keep their counter"},
 	undo.OtherEvents: {"would have emitted other events", "no event is sent again, so subscribers must reload"},
+	undo.NoTimer:     {"would not have set a timer", "it is cancelled, or its changes are undone; --keep its object to let it stand"},
 	undo.Repeats:     {"would repeat the mistake", "if those were duplicates of it, undo them too"},
 	undo.Declined:    {"changed nothing, but would have returned something else", "they stay without effect"},
 	undo.Failed:      {"failed because of the mistake", "they are not repeated"},

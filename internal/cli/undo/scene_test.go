@@ -28,9 +28,13 @@ type scene struct {
 }
 
 func newScene(t *testing.T, nodes int) *scene {
+	return newSceneWith(t, nodes, persist.History{Bytes: 1 << 30})
+}
+
+func newSceneWith(t *testing.T, nodes int, history persist.History) *scene {
 	s := &scene{t: t}
 	s.Cluster = cluster.Start(t, nodes, func(_ int, cfg *node.Config) {
-		cfg.Data, cfg.FS, cfg.History = "data", persist.NewMemFS(), persist.History{Bytes: 1 << 30}
+		cfg.Data, cfg.FS, cfg.History = "data", persist.NewMemFS(), history
 		cfg.Single = nodes == 1
 	})
 	s.AwaitHealthy()

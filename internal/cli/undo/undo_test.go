@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/cli/hold"
 	"github.com/syncsh/syncsh/internal/cli/load"
 	"github.com/syncsh/syncsh/internal/server/history"
 	"github.com/syncsh/syncsh/internal/test/memnet"
@@ -43,6 +44,34 @@ func TestUndoUnderTraffic(t *testing.T) {
 		}
 		calls := stop()
 		s.expect("bank.cents.ann", fmt.Sprint(1000+calls))
+	})
+}
+
+// A history with an age makes an idle cluster log ticks, begin segments and retire them. An undo follows
+// the log through those, and no such tick comes between a hold and its chunk.
+func TestUndoWhileHistoryExpires(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		s := newSceneWith(t, 3, persist.History{Age: 6 * time.Second})
+		s.deploy("bank.lua", bank)
+		time.Sleep(20 * time.Second)
+		for _, cfg := range s.Configs {
+			o := s.options(s.call("bank:add", "ann", 500))
+			s.call("bank:add", "ann", 1)
+			o.FS, o.Out = cfg.FS, afterPlan(func() { time.Sleep(4 * time.Second) })
+			time.Sleep(time.Second)
+			s.mustUndo(o)
+		}
+		s.expect("bank.cents.ann", "1003")
+
+		holder := hold.New(s.client)
+		at, err := holder.Begin(t.Context())
+		s.must(err)
+		time.Sleep(1500 * time.Millisecond) // three periods
+		result, err := holder.Exec(t.Context(), "return", nil)
+		s.must(err)
+		if result.Index != at.Index+1 {
+			t.Errorf("the chunk ran at %d, after a hold at %d", result.Index, at.Index)
+		}
 	})
 }
 

@@ -27,6 +27,7 @@ const (
 	OtherValue  Kind = "other_value" // it stores something else under a new key, as in a receipt
 	OtherResult Kind = "other_result"
 	OtherEvents Kind = "other_events"
+	NoTimer     Kind = "no_timer" // it has set a timer only because of the mistake
 	Repeats     Kind = "repeats"  // it is identical to the mistake, and does what the mistake did
 	Declined    Kind = "declined" // it changed nothing, and stays without effect
 	Failed      Kind = "failed"   // it failed only because of the mistake, and stays failed
@@ -60,7 +61,10 @@ func newFinding(kind Kind, method, object string, example history.Logged) *Findi
 }
 
 // find records that a step differs. is and p may be nil.
-func (r *Replay) find(kind Kind, s *step, is []byte, p path) {
+func (r *Replay) find(kind Kind, s *step, is []byte, p path) { r.add(r.describe(kind, s, is, p)) }
+
+// describe returns the finding for one step.
+func (r *Replay) describe(kind Kind, s *step, is []byte, p path) *Finding {
 	method := s.Kind.String()
 	switch {
 	case s.Kind.Deploys():
@@ -75,7 +79,7 @@ func (r *Replay) find(kind Kind, s *step, is []byte, p path) {
 	if p != nil {
 		f.Object, f.Path = p[0].String(), encodePath(p)
 	}
-	r.add(f)
+	return f
 }
 
 func (r *Replay) add(f *Finding) { r.Findings = merged(r.Findings, f) }

@@ -16,6 +16,7 @@ import (
 func (r *Replay) runAndJudge(s *step, run func() *luafsm.Effect) error {
 	added := slices.DeleteFunc(slices.Clone(s.real.Writes), func(p path) bool { return valueAt(r.ideal, p) != lua.LNil })
 	s.ideal = r.ideal.WithoutQuota(run)
+	overwritten := r.overwrittenByChunk(s)
 	if err := r.settle(s); err != nil {
 		return err
 	}
@@ -25,7 +26,11 @@ func (r *Replay) runAndJudge(s *step, run func() *luafsm.Effect) error {
 		return nil
 	}
 	if s.Kind == command.Exec {
-		if p := r.firstDiffering(slices.Concat(s.real.Writes, s.ideal.Writes)); p != nil {
+		p := overwritten
+		if p == nil {
+			p = r.firstDiffering(slices.Concat(s.real.Writes, s.ideal.Writes))
+		}
+		if p != nil {
 			r.find(ChunkOnDamage, s, nil, p)
 			return nil
 		}
@@ -49,6 +54,21 @@ func (r *Replay) runAndJudge(s *step, run func() *luafsm.Effect) error {
 	}
 	if s.real.Events != s.ideal.Events {
 		r.find(OtherEvents, s, nil, nil)
+	}
+	if slices.ContainsFunc(setBy(s.real), r.isSurplus) {
+		r.find(NoTimer, s, nil, nil)
+	}
+	return nil
+}
+
+// overwrittenByChunk returns a path that was damaged until a chunk wrote it, or nil. The machines may
+// agree afterwards, but a repair by hand has then wiped out what the calls before it added.
+func (r *Replay) overwrittenByChunk(s *step) path {
+	if s.Kind != command.Exec {
+		return nil
+	}
+	if at := slices.IndexFunc(s.ideal.Writes, r.damaged.overlaps); at >= 0 {
+		return s.ideal.Writes[at]
 	}
 	return nil
 }

@@ -112,15 +112,20 @@ func (s *pathSet) add(p path) {
 		if s.whole {
 			return
 		}
-		if s.below == nil {
-			s.below = map[lua.LValue]*pathSet{}
-		}
-		if s.below[key] == nil {
-			s.below[key] = new(pathSet)
-		}
-		s = s.below[key]
+		s = s.at(key)
 	}
 	*s = pathSet{whole: true}
+}
+
+// at returns the paths below a key. The caller must add one if there are none.
+func (s *pathSet) at(key lua.LValue) *pathSet {
+	if s.below == nil {
+		s.below = map[lua.LValue]*pathSet{}
+	}
+	if s.below[key] == nil {
+		s.below[key] = new(pathSet)
+	}
+	return s.below[key]
 }
 
 // overlaps reports whether s has p, or a path above or below it.
@@ -136,17 +141,18 @@ func (s *pathSet) overlaps(p path) bool {
 	return true
 }
 
-// narrow reduces s, which must include every path at which two tables differ, to exactly those paths.
-// It searches only the tables that s has as a whole, so once s is narrow, the time that it takes
-// depends on the differences and on the paths added since, and not on the size of the tables.
-func (s *pathSet) narrow(real, ideal *state.Table) {
-	if s.whole {
+// update makes s the set of paths at which two tables differ. It must have been that before the given paths
+// were written. It searches only the tables that were written as a whole, so the time that it takes
+// otherwise depends on the writes, and not on the size of the tables.
+func (s *pathSet) update(written *pathSet, real, ideal *state.Table) {
+	if s.whole || written.whole {
 		*s = pathSet{}
+		written = new(pathSet)
 		for _, key := range differingKeys(real, ideal) {
-			s.add(path{key})
+			written.add(path{key})
 		}
 	}
-	for key, inner := range s.below {
+	for key, inner := range written.below {
 		a, b := real.Get(nil, key), ideal.Get(nil, key)
 		tableA, isTableA := state.TableOf(a)
 		tableB, isTableB := state.TableOf(b)
@@ -154,9 +160,9 @@ func (s *pathSet) narrow(real, ideal *state.Table) {
 		case same(a, b):
 			delete(s.below, key)
 		case isTableA && isTableB && tableA.IsList() == tableB.IsList() && tableA.IsMap() == tableB.IsMap():
-			inner.narrow(tableA, tableB)
+			s.at(key).update(inner, tableA, tableB)
 		default:
-			*inner = pathSet{whole: true}
+			*s.at(key) = pathSet{whole: true}
 		}
 	}
 }

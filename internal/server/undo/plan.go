@@ -39,7 +39,11 @@ func (e *BlockedError) Error() string {
 
 // Compare finds the paths at which the machines differ. Plan does so too, and is quick if Compare
 // was called shortly before. The first comparison takes time in proportion to the size of the objects.
-func (r *Replay) Compare() { r.suspects.narrow(r.real.Objects(), r.ideal.Objects()) }
+func (r *Replay) Compare() {
+	r.damaged.update(&r.written, r.real.Objects(), r.ideal.Objects())
+	r.written = pathSet{}
+	r.writes = 0
+}
 
 // Plan returns the chunk that makes the real objects equal to the ideal ones. It tries the chunk on the
 // real machine, so it fails if the cluster would refuse it. The replay must have passed the whole mistake.
@@ -48,7 +52,7 @@ func (r *Replay) Plan() (*Plan, error) {
 		return nil, err
 	}
 	r.Compare()
-	p := &Plan{Index: r.Index(), replay: r, paths: r.suspects.appendPaths(nil, nil)}
+	p := &Plan{Index: r.Index(), replay: r, paths: r.damaged.appendPaths(nil, nil)}
 	p.Values = len(p.paths)
 	if blocks := r.blocks(); len(blocks) > 0 {
 		return nil, &BlockedError{blocks}
@@ -72,7 +76,7 @@ func (r *Replay) Plan() (*Plan, error) {
 func (r *Replay) blocks() []*Finding {
 	var unresolved []*Finding // a later command may still resolve these
 	objects := map[string]bool{}
-	for name := range r.suspects.below {
+	for name := range r.damaged.below {
 		objects[name.String()] = true
 	}
 	for _, id := range slices.Sorted(maps.Keys(r.timers)) {

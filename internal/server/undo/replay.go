@@ -16,8 +16,8 @@ import (
 type Replay struct {
 	// Findings describes the later commands that would have gone differently. It only grows.
 	Findings []*Finding
-	// Duplicates counts the calls that were identical to the mistake and changed nothing. They are
-	// left out too, since they would otherwise make the mistake again.
+	// Duplicates counts the calls that were identical to the mistake, came from the same user and
+	// changed nothing. They are left out too, since they would otherwise make the mistake again.
 	Duplicates int
 	// Undone is set once the replay has passed an undo of the same indexes.
 	Undone bool
@@ -25,15 +25,26 @@ type Replay struct {
 	mistake     *Mistake
 	real, ideal *luafsm.Tracer
 
-	suspects pathSet                   // includes every path at which the machines differ
+	damaged  pathSet                   // the paths at which the machines differed at the last comparison
+	written  pathSet                   // includes every path that either has written since
+	writes   int                       // the number of those writes
 	timers   map[int64]timerDifference // exactly the timers in which they differ
 	diverged map[string]history.Logged // for each object, the first command that left it different
+	heldUp   map[int64]*Finding        // the timers that only the mistake keeps from running, in case they never do
 
-	leftOut map[uint64]bool // hashes of the mistake's calls and chunks
-	seed    maphash.Seed
+	leftOut   map[uint64]bool // hashes of the mistake's calls and chunks
+	originals map[sent]bool   // those of which a later one may be a duplicate
+	seed      maphash.Seed
 
 	scripts   []command.Script          // those that are really deployed
 	corrected map[string]command.Script // by name, those that the ideal machine has in advance
+}
+
+// sent identifies a call or chunk, and who made it. The same call from another user is a request of
+// its own.
+type sent struct {
+	hash     uint64
+	user, as string
 }
 
 // A step is a command of the log, and what it did on each machine.
@@ -54,10 +65,12 @@ func NewReplay(real, ideal *luafsm.Machine, mistake *Mistake) *Replay {
 		mistake:   mistake,
 		real:      luafsm.NewTracer(real),
 		ideal:     luafsm.NewTracer(ideal),
-		suspects:  pathSet{whole: true}, // so that no write is remembered until the first comparison
+		written:   pathSet{whole: true}, // so that no write is remembered until the first comparison
 		timers:    map[int64]timerDifference{},
 		diverged:  map[string]history.Logged{},
+		heldUp:    map[int64]*Finding{},
 		leftOut:   map[uint64]bool{},
+		originals: map[sent]bool{},
 		seed:      maphash.MakeSeed(),
 		scripts:   real.Setup().Scripts(),
 		corrected: map[string]command.Script{},
@@ -72,17 +85,47 @@ func (r *Replay) Digest() luafsm.Digest { return r.real.Machine().Digest() }
 
 // Apply applies the next entry. After an error, the mistake can't be undone, and r must not be used.
 func (r *Replay) Apply(e raft.Entry) error {
+	chunks := chunksIn(e) // runAndJudge must know what was damaged just before each
+	if chunks[uint64(e.First())] {
+		r.Compare()
+	}
 	return r.real.Apply(e, func(encoded []byte, real *luafsm.Effect) error {
-		c, err := command.Decode(encoded)
-		if err != nil {
-			return nil // the real machine has rejected it too
-		}
-		s := &step{Command: c, encoded: encoded, real: real}
-		if err := r.follow(s); err != nil {
+		if err := r.applied(encoded, real); err != nil {
 			return err
 		}
-		return r.checkMigrations(real.Index)
+		if chunks[real.Index+1] {
+			r.Compare()
+		}
+		return nil
 	})
+}
+
+// chunksIn returns the indexes of an entry's chunks.
+func chunksIn(e raft.Entry) map[uint64]bool {
+	if e.Kind != raft.EntryBatch {
+		return nil
+	}
+	chunks := map[uint64]bool{}
+	batch, _ := command.ReadBatch(e.Data, e.Span) // a malformed batch has no commands
+	for i, cmd := range batch.Commands() {
+		if head, _, err := command.Split(command.WithoutBy(cmd)); err == nil && head.Kind == command.Exec {
+			chunks[uint64(e.First())+uint64(i)] = true
+		}
+	}
+	return chunks
+}
+
+// applied handles a command that the real machine has just applied.
+func (r *Replay) applied(encoded []byte, real *luafsm.Effect) error {
+	c, err := command.Decode(encoded)
+	if err != nil {
+		return nil // the real machine has rejected it too
+	}
+	s := &step{Command: c, encoded: encoded, real: real}
+	if err := r.follow(s); err != nil {
+		return err
+	}
+	return r.checkMigrations(real.Index)
 }
 
 // follow does to the ideal machine what a command should have done.
@@ -109,6 +152,9 @@ func (r *Replay) follow(s *step) error {
 		return r.followDeploy(s)
 	case named, imported:
 		r.leftOut[r.hash(s)] = true
+		if !imported { // a corrected import has the rows that were right again, and means them
+			r.originals[r.sent(s)] = true
+		}
 		return r.settle(s)
 	case isUndo && index > r.mistake.First():
 		if err := r.mistake.checkCovers(index, earlier); err != nil {
@@ -126,7 +172,7 @@ func (r *Replay) follow(s *step) error {
 func (r *Replay) followCall(s *step) error {
 	rerun := r.rerunning(s, outsideSession(s.encoded))
 	if changedNothing(s.real) {
-		if r.leftOut[r.hash(s)] {
+		if r.originals[r.sent(s)] {
 			r.Duplicates++
 			return nil
 		}
@@ -146,7 +192,7 @@ func (r *Replay) followFailure(s *step) {
 	result := r.ideal.Try(r.rerunning(s, outsideSession(s.encoded)))
 	switch {
 	case !command.Succeeded(result):
-	case r.leftOut[r.hash(s)]:
+	case r.originals[r.sent(s)]:
 		r.Duplicates++
 	default:
 		r.find(Failed, s, result, nil)
@@ -163,6 +209,7 @@ func (r *Replay) followAdministration(s *step) error {
 		}
 		return nil
 	case command.Drop, command.DropAll:
+		r.scripts = r.real.Machine().Setup().Scripts()
 		names := slices.DeleteFunc(append(slices.Clone(s.Objects), s.Object), func(name string) bool { return !r.ideal.Machine().Has(name) })
 		if len(names) == 0 { // only a bad deploy had created them
 			return r.settle(s)
@@ -170,7 +217,7 @@ func (r *Replay) followAdministration(s *step) error {
 		if s.Kind == command.DropAll {
 			cmd = command.AppendDropAll(nil, names)
 		}
-	case command.Timers:
+	case command.Timers, command.TimersAfter:
 		return r.followResolution(s)
 	}
 	return r.mustRun(s, cmd)
@@ -190,6 +237,9 @@ func (r *Replay) rerunning(s *step, cmd []byte) func() *luafsm.Effect {
 	return func() *luafsm.Effect { return r.ideal.Rerun(s.real, cmd) }
 }
 
+// writesMax bounds the paths that are remembered between two comparisons.
+const writesMax = 1 << 16
+
 // settle restores the kept paths after a step, and records where the machines may now differ.
 func (r *Replay) settle(s *step) error {
 	written := s.real.Writes
@@ -202,11 +252,15 @@ func (r *Replay) settle(s *step) error {
 		}
 	}
 	for _, p := range written {
-		r.suspects.add(p)
+		r.written.add(p)
 		object := p[0].String()
 		if _, known := r.diverged[object]; !known && r.differs(p) {
 			r.diverged[object] = s.logged()
 		}
+	}
+	r.writes += len(written)
+	if r.writes > writesMax && !r.written.whole {
+		r.Compare()
 	}
 	r.settleTimers(s)
 	return nil
@@ -228,6 +282,8 @@ func (r *Replay) checkMigrations(index uint64) error {
 func (r *Replay) hash(s *step) uint64 {
 	return maphash.Comparable(r.seed, [...]string{s.Object, s.Method, s.Source, string(s.Args)})
 }
+
+func (r *Replay) sent(s *step) sent { return sent{r.hash(s), command.UserOf(s.Login), s.As} }
 
 func changedNothing(e *luafsm.Effect) bool {
 	return len(e.Writes) == 0 && len(e.Cancelled) == 0 && e.TimerAfter == e.TimerBefore

@@ -17,11 +17,13 @@ import (
 type timerDifference struct {
 	real, ideal command.TimerSet // the ID is 0 on the machine that lacks it
 	cause       history.Logged   // set if the ideal machine has it
+	failed      bool             // the ideal machine has it as a failed timer
 }
 
 // followTick fires the timer that has really fired, unless the ideal machine lacks it.
 func (r *Replay) followTick(s *step) error {
 	id := s.real.Fired
+	delete(r.heldUp, id)
 	timer, _ := r.ideal.Timer(id)
 	if timer.ID == 0 {
 		return r.settle(s)
@@ -31,7 +33,11 @@ func (r *Replay) followTick(s *step) error {
 	remaining, stored := r.real.Timer(id)
 	parked := remaining.ID != 0 && !stored // it waits for its method or for the quota, and will fire again
 	if parked || !command.Succeeded(s.real.Result) {
-		if result := r.ideal.Try(refire); !parked && command.Succeeded(result) {
+		switch result := r.ideal.Try(refire); {
+		case !command.Succeeded(result):
+		case parked:
+			r.heldUp[id] = r.describe(Failed, s, result, nil)
+		default:
 			r.find(Failed, s, result, nil)
 		}
 		r.ideal.MatchTimer(id, r.real)
@@ -62,6 +68,9 @@ func (r *Replay) followResolution(s *step) error {
 		if !goneBefore && (real.ID == 0 || failed != wouldHaveFailed) {
 			r.ideal.MatchTimer(id, r.real)
 		}
+		if goneBefore && wouldHaveFailed && s.Action == command.RetryTimers {
+			r.add(missingTimer(known)) // it may have fired then, so cancelling it later resolves nothing
+		}
 	}
 	return r.settle(s)
 }
@@ -80,8 +89,9 @@ func (r *Replay) settleTimers(s *step) {
 		}
 	}
 	touched := slices.Concat(touchedBy(s.real), touchedBy(s.ideal))
-	if s.Kind == command.Drop || s.Kind == command.DropAll || s.Kind == command.Timers {
-		touched = slices.Concat(r.real.TimerIDs(), r.ideal.TimerIDs(), slices.Collect(maps.Keys(r.timers)))
+	switch s.Kind {
+	case command.Drop, command.DropAll, command.Timers, command.TimersAfter:
+		touched = slices.Concat(r.real.TimerIDs(), r.ideal.TimerIDs(), slices.Sorted(maps.Keys(r.timers)), slices.Sorted(maps.Keys(r.heldUp)))
 	}
 	for _, id := range touched {
 		r.compareTimer(id, s)
@@ -117,21 +127,32 @@ func (r *Replay) compareTimer(id int64, s *step) {
 	ideal, failed := r.ideal.Timer(id)
 	known, isKnown := r.timers[id]
 	delete(r.timers, id)
-	if isKnown && known.real.ID == 0 && ideal.ID == 0 && known.ideal.Due <= s.real.Clock {
+	if isKnown && known.real.ID == 0 && ideal.ID == 0 && !known.failed && known.ideal.Due <= s.real.Clock {
 		r.add(missingTimer(known)) // it is cancelled now, but would have fired by then
 	}
+	if lost := r.heldUp[id]; lost != nil && real.ID == 0 {
+		r.add(lost)
+		delete(r.heldUp, id)
+	}
+	evicted := real.ID == 0 && failed && !isKnown && !slices.Contains(s.real.Cancelled, id)
 	switch {
 	case r.keepsObject(real.Object), r.keepsObject(ideal.Object):
 		r.ideal.CopyTimer(id, r.real)
 	case real.ID == ideal.ID && bytes.Equal(real.Args, ideal.Args):
-	case real.ID == 0 && failed: // it would never have run
+	case evicted: // only the real machine evicts failed timers
 	case ideal.ID == 0:
 		r.timers[id] = timerDifference{real: real}
 	case isKnown && known.ideal.ID != 0:
-		r.timers[id] = timerDifference{real, ideal, known.cause}
+		r.timers[id] = timerDifference{real, ideal, known.cause, failed}
 	default:
-		r.timers[id] = timerDifference{real, ideal, s.logged()}
+		r.timers[id] = timerDifference{real, ideal, s.logged(), failed}
 	}
+}
+
+// isSurplus reports whether only the real machine has a timer.
+func (r *Replay) isSurplus(id int64) bool {
+	d, differs := r.timers[id]
+	return differs && d.ideal.ID == 0
 }
 
 // missingTimer returns the finding for a timer that is needed, but was cancelled or has other arguments.
