@@ -4,11 +4,43 @@ package e2e
 
 import "testing"
 
+// TestClientsPage runs the Python and TypeScript programs in docs/CLIENTS.md.
+func TestClientsPage(t *testing.T) {
+	t.Parallel()
+	if steps, _ := runDocument(t, "docs/CLIENTS.md"); !t.Failed() && steps < 20 {
+		t.Errorf("%d steps: are the blocks not recognised?", steps)
+	}
+}
+
 // TestWorkersPage stops the workers of docs/WORKERS.md in the middle of a job, and replaces its
 // elected leader.
 func TestWorkersPage(t *testing.T) {
 	t.Parallel()
 	if steps, nodes := runDocument(t, "docs/WORKERS.md"); !t.Failed() && (steps < 20 || nodes != 1) {
+		t.Errorf("%d steps and %d nodes: are the blocks not recognised?", steps, nodes)
+	}
+}
+
+// TestSubscriptionsPage runs the examples in docs/SUBSCRIPTIONS.md.
+func TestSubscriptionsPage(t *testing.T) {
+	t.Parallel()
+	if steps, nodes := runDocument(t, "docs/SUBSCRIPTIONS.md"); !t.Failed() && (steps < 10 || nodes != 1) {
+		t.Errorf("%d steps and %d nodes: are the blocks not recognised?", steps, nodes)
+	}
+}
+
+// TestWebPage builds and runs the application in docs/WEB.md.
+func TestWebPage(t *testing.T) {
+	t.Parallel()
+	if steps, _ := runDocument(t, "docs/WEB.md"); !t.Failed() && steps < 20 {
+		t.Errorf("%d steps: are the blocks not recognised?", steps)
+	}
+}
+
+// TestHTTPPage sends each request in docs/HTTP.md and checks the response.
+func TestHTTPPage(t *testing.T) {
+	t.Parallel()
+	if steps, nodes := runDocument(t, "docs/HTTP.md"); !t.Failed() && (steps < 30 || nodes != 2) {
 		t.Errorf("%d steps and %d nodes: are the blocks not recognised?", steps, nodes)
 	}
 }

@@ -8,43 +8,10 @@ import (
 	"testing"
 )
 
-// TestSubscriptionsPage runs the examples in docs/SUBSCRIPTIONS.md.
-func TestSubscriptionsPage(t *testing.T) {
-	t.Parallel()
-	if steps, nodes := runDocument(t, "docs/SUBSCRIPTIONS.md"); !t.Failed() && (steps < 10 || nodes != 1) {
-		t.Errorf("%d steps and %d nodes were found", steps, nodes)
-	}
-}
-
-// TestClientsPage runs the examples in docs/CLIENTS.md, which use clients in
-// other languages.
-func TestClientsPage(t *testing.T) {
-	t.Parallel()
-	if steps, _ := runDocument(t, "docs/CLIENTS.md"); !t.Failed() && steps < 20 {
-		t.Errorf("%d steps: are the blocks not recognised?", steps)
-	}
-}
-
-// TestWebPage builds and runs the application in docs/WEB.md.
-func TestWebPage(t *testing.T) {
-	t.Parallel()
-	if steps, _ := runDocument(t, "docs/WEB.md"); !t.Failed() && steps < 20 {
-		t.Errorf("%d steps: are the blocks not recognised?", steps)
-	}
-}
-
 func TestPySyncObjPage(t *testing.T) {
 	t.Parallel()
 	if steps, _ := runDocument(t, "docs/PYSYNCOBJ.md"); !t.Failed() && steps < 2 {
 		t.Errorf("%d steps: are the blocks not recognised?", steps)
-	}
-}
-
-// TestHTTPPage sends each request in docs/HTTP.md and checks the response.
-func TestHTTPPage(t *testing.T) {
-	t.Parallel()
-	if steps, nodes := runDocument(t, "docs/HTTP.md"); !t.Failed() && (steps < 30 || nodes != 2) {
-		t.Errorf("%d steps and %d nodes: are the blocks not recognised?", steps, nodes)
 	}
 }
 
