@@ -81,7 +81,7 @@
 // # Locks and queues
 //
 // [Client.Hold] runs a function while it holds a lock, and [Client.Consume] processes the
-// jobs of a queue. docs/CLIENTS.md has their rules, and docs/GO.md is a guide to this
+// jobs of a queue. docs/WORKERS.md has their rules, and docs/GO.md is a guide to this
 // package.
 //
 // # Live data

@@ -15,7 +15,7 @@ var ErrLost = errors.New("the lease could not be renewed in time")
 // slowMax is the number of consecutive slow responses after which lease.obtain gives up.
 const slowMax = 3
 
-// A lease is a lock or a job reservation. docs/CLIENTS.md has the rules.
+// A lease is a lock or a job reservation. docs/WORKERS.md has the rules.
 type lease struct {
 	c   *Client
 	ttl time.Duration

@@ -1,4 +1,4 @@
--- The client's side of a lease, for local methods. docs/CLIENTS.md has the rules.
+-- The client's side of a lease, for local methods. docs/WORKERS.md has the rules.
 --
 -- A lease counts from when its request was sent, and the cluster counts from later. The log
 -- clock may run fast, so only part of the ttl is trusted.

@@ -56,7 +56,7 @@ var liveDrivers = []string{"python", "asyncio", "go", "ts"}
 
 // TestHelpers tests the client libraries' helpers for locks, elections, queues and the like. It
 // runs client programs against three nodes while injecting faults, and checks what the programs log
-// against docs/CLIENTS.md.
+// against docs/WORKERS.md.
 //
 // The programs, called drivers, are in testdata/clients/helpers.*. Each does all of the following
 // concurrently, through one client, until the file "stop" appears. NAME is the driver's name.

@@ -1,4 +1,4 @@
-// Leases: locks and jobs that are renewed in the background, by the rules in docs/CLIENTS.md.
+// Leases: locks and jobs that are renewed in the background, by the rules in docs/WORKERS.md.
 import { after, now, sleep } from "./time.js";
 import { SyncshError } from "./values.js";
 import { _warnOnce } from "./warnings.js";

@@ -1,4 +1,4 @@
-// Locks that are held while a function runs, by the rules in docs/CLIENTS.md.
+// Locks that are held while a function runs, by the rules in docs/WORKERS.md.
 import type { Cluster } from "./cluster.js";
 import { _warnOfRefusal, isGenerator, keep, lockLost, mayHaveHappened, recent } from "./leases.js";
 import { now } from "./time.js";

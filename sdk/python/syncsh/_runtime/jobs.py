@@ -1,4 +1,4 @@
-"""Jobs that a consumer has reserved, by the rules in docs/CLIENTS.md."""
+"""Jobs that a consumer has reserved, by the rules in docs/WORKERS.md."""
 
 from __future__ import annotations
 

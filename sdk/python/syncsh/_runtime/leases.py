@@ -1,4 +1,4 @@
-"""Leases: locks and jobs that are renewed in the background, by the rules in docs/CLIENTS.md."""
+"""Leases: locks and jobs that are renewed in the background, by the rules in docs/WORKERS.md."""
 
 from __future__ import annotations
 

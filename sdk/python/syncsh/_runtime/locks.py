@@ -1,4 +1,4 @@
-"""Locks that are held for a block of code, by the rules in docs/CLIENTS.md."""
+"""Locks that are held for a block of code, by the rules in docs/WORKERS.md."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Consumers of queues, by the rules in docs/CLIENTS.md."""
+"""Consumers of queues, by the rules in docs/WORKERS.md."""
 
 from __future__ import annotations
 
