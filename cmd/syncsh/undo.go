@@ -33,9 +33,9 @@ with it. --fix replaces only the scripts that both deploys changed.
 
 A replayed call has its real index, time, random numbers, caller and timer ids.
 Timers fire when they really did, and those that the mistake set are cancelled. A
-call that is identical to the mistake and changed nothing is taken for a
-duplicate, and left out too. If another undo has run since the mistake, add its
-arguments to this one.
+call that is identical to the mistake, came from the same user and changed nothing
+is taken for a duplicate, and left out too, unless the mistake is an import. If
+another undo has run since the mistake, add its arguments to this one.
 
 If a later call would have failed, or depends on the mistake in another way, the
 command names it, changes nothing and exits with 1. If later calls would only have
