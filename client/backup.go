@@ -31,7 +31,7 @@ type BackupInfo struct {
 }
 
 // Backup asks the connected node to take a snapshot, and copies the snapshot file to f. The
-// node keeps serving meanwhile. docs/FORMATS.md describes the file's format. The snapshot
+// node keeps serving meanwhile. docs/internals/FORMATS.md describes the file's format. The snapshot
 // includes every call acknowledged before Backup was called. If Config.Mode is Stale, it
 // includes only the calls that the node has applied. If the node fails, or responds to nothing
 // for Config.Timeout, the backup restarts on another node. The caller should verify the checksum

@@ -69,5 +69,5 @@
 //
 // The package assumes that a 512-byte sector is written atomically, that rewriting existing
 // bytes does not harm the rest of their sector, and that renames are atomic. See
-// docs/FORMATS.md for the byte layouts.
+// docs/internals/FORMATS.md for the byte layouts.
 package persist

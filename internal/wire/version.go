@@ -24,7 +24,7 @@ const oldest = 4
 
 // Spoken returns the protocol versions that this program supports, which include those of
 // all earlier releases. A node or client sends a message only if the receiver's version
-// supports it. docs/ARCHITECTURE.md explains how to add a message.
+// supports it. docs/internals/ARCHITECTURE.md explains how to add a message.
 func Spoken() Versions { return Versions{oldest, Version + len(ahead)} }
 
 // ahead lets a test build pose as a later release. It is set with -ldflags, and its length

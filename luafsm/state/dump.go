@@ -10,7 +10,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// The dump format is documented in docs/FORMATS.md.
+// The dump format is documented in docs/internals/FORMATS.md.
 const (
 	dumpMagic   = "syncsh-s"
 	dumpVersion = 1

@@ -12,7 +12,7 @@ import (
 // Pages copy tables of any size to another store in small parts. A page is a stream of keys and
 // values. A table is a header with its form, then its entries, then nil. A page may end after any
 // entry, and the next one starts by entering the unfinished tables again. So pages are independent,
-// and can be merged in any order. docs/FORMATS.md has the format.
+// and can be merged in any order. docs/internals/FORMATS.md has the format.
 const (
 	// A page ends once it has fullPageEntries entries or fullPageBytes bytes, so that merging it is brief.
 	fullPageEntries = 2048

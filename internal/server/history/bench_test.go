@@ -19,7 +19,7 @@ import (
 )
 
 // BenchmarkPast runs history queries on a data directory that holds many calls, with the default of
-// one snapshot per 100,000 calls; see docs/BENCHMARKS.md. It also reports the CPU time per query as
+// one snapshot per 100,000 calls. It also reports the CPU time per query as
 // the metric cpu-ms/op, which is more reliable than wall time on a shared host.
 func BenchmarkPast(b *testing.B) {
 	const callsPerSnapshot, callsPerEntry = 100_000, 100

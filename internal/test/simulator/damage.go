@@ -135,7 +135,7 @@ func (m *member) lastRecord() (file string, from, to int64) {
 	if err != nil {
 		return "", 0, 0
 	}
-	const firstRecord = 64 // offset of a segment's first record; see docs/FORMATS.md
+	const firstRecord = 64 // offset of a segment's first record; see docs/internals/FORMATS.md
 	err = c.Records(func(r *persist.Record) error {
 		file, from, to = r.Segment, r.Offset, r.Offset+r.Bytes
 		return nil

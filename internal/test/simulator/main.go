@@ -7,7 +7,7 @@
 // A world is a cluster of one to seven members on one goroutine. It runs the production
 // replica, applier, store and state machine, with a driver that does in virtual time what
 // internal/server/node does with goroutines, sockets and disks. The seed determines
-// everything, so failures are reproducible. docs/EVIDENCE.md lists the faults and the
+// everything, so failures are reproducible. docs/internals/EVIDENCE.md lists the faults and the
 // checks.
 //
 // Start reading at world.go and member.go. nemesis.go, damage.go and fleet.go inject faults
