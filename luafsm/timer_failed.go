@@ -1,8 +1,11 @@
 package luafsm
 
 import (
+	"cmp"
+	"slices"
 	"strings"
 
+	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/luafsm/state"
 	lua "github.com/yuin/gopher-lua"
@@ -202,24 +205,64 @@ func (m *Machine) FailedTimers() int {
 	return m.store.Section(sectionFailed).Count(nil) + m.store.Section(sectionParked).Count(nil)
 }
 
-func (v *Version) timerList() command.TimerList {
+// timerList responds to a ListTimers query, whose optional field d reads.
+func (v *Version) timerList(d *codec.Decoder) (command.TimerList, error) {
+	var after uint64
+	paged := d.Left() > 0
+	if paged {
+		r := d.Reader()
+		if after = r.UintIn("timer", 0, 1<<53); r.Err() != nil {
+			return command.TimerList{}, r.Err()
+		}
+	}
 	l := command.TimerList{Pending: v.count(sectionTimers) / 2, Failed: v.count(sectionFailed) + v.count(sectionParked),
 		Evicted: uint64(numberOf(v.state.Section(sectionMachine), v.state, keyTimersEvicted))}
-	for _, name := range []string{sectionFailed, sectionParked} {
-		eachTimer(v.state.Section(name), v.state, func(id int64, t *state.Table) bool {
-			if len(l.Timers) == failedTimersMax {
-				return false
-			}
-			f := command.FailedTimer{ID: uint64(id), Object: textOf(t, v.state, "object"), Method: textOf(t, v.state, "method"),
-				FailedAt: numberOf(t, v.state, "failed"), Error: textOf(t, v.state, "error"), Missing: name == sectionParked}
-			if args := textOf(t, v.state, "args"); len(args) <= failedTextMax {
-				f.Args = []byte(args)
-			}
-			l.Timers = append(l.Timers, f)
-			return true
-		})
+	timers := keptAfter(v.state.Section, v.state, int64(after), failedTimersMax)
+	if paged {
+		sortByID(timers)
 	}
-	return l
+	for _, kept := range timers[:min(len(timers), failedTimersMax)] {
+		t := kept.timer
+		f := command.FailedTimer{ID: uint64(kept.id), Object: textOf(t, v.state, "object"), Method: textOf(t, v.state, "method"),
+			FailedAt: numberOf(t, v.state, "failed"), Error: textOf(t, v.state, "error"), Missing: kept.parked}
+		if args := textOf(t, v.state, "args"); len(args) <= failedTextMax {
+			f.Args = []byte(args)
+		}
+		l.Timers = append(l.Timers, f)
+	}
+	return l, nil
+}
+
+// A keptTimer is a failed or parked timer.
+type keptTimer struct {
+	id     int64
+	timer  *state.Table
+	parked bool
+}
+
+// keptAfter returns the failed timers with ids above after, and then the parked ones: up to limit of each.
+func keptAfter(section func(name string) *state.Table, view *state.Version, after int64, limit int) []keptTimer {
+	var kept []keptTimer
+	for _, name := range []string{sectionFailed, sectionParked} {
+		if section(name) == nil {
+			continue
+		}
+		timers := section(name).Range(view, lua.LNumber(after+1), false)
+		for range limit {
+			k, v, _ := timers.Next()
+			id, isNumber := k.(lua.LNumber)
+			t, isTimer := state.TableOf(v)
+			if !isNumber || !isTimer {
+				break
+			}
+			kept = append(kept, keptTimer{int64(id), t, name == sectionParked})
+		}
+	}
+	return kept
+}
+
+func sortByID(timers []keptTimer) {
+	slices.SortFunc(timers, func(a, b keptTimer) int { return cmp.Compare(a.id, b.id) })
 }
 
 func (v *Version) count(section string) uint64 {

@@ -1,8 +1,6 @@
 package luafsm
 
 import (
-	"slices"
-
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/luafsm/state"
@@ -58,27 +56,15 @@ func (m *Machine) resolveTimersAfter(b []byte, action command.TimerAction, after
 
 // failedAfter returns a page of the ids of failed and parked timers, and whether others follow.
 func (m *Machine) failedAfter(after int64) (ids []int64, more bool) {
-	argBytes := map[int64]int{}
-	for _, name := range []string{sectionFailed, sectionParked} {
-		timers := m.store.Section(name).Range(nil, lua.LNumber(after+1), false)
-		for range resolvePageTimers + 1 {
-			k, v, _ := timers.Next()
-			id, isNumber := k.(lua.LNumber)
-			t, isTimer := state.TableOf(v)
-			if !isNumber || !isTimer {
-				break
-			}
-			ids = append(ids, int64(id))
-			argBytes[int64(id)] = len(textOf(t, nil, "args"))
-		}
-	}
-	slices.Sort(ids)
+	timers := keptAfter(m.store.Section, nil, after, resolvePageTimers+1)
+	sortByID(timers)
 	bytes := 0
-	for n, id := range ids {
-		if n == resolvePageTimers || bytes >= resolvePageBytes {
-			return ids[:n], true
+	for _, kept := range timers {
+		if len(ids) == resolvePageTimers || bytes >= resolvePageBytes {
+			return ids, true
 		}
-		bytes += argBytes[id]
+		ids = append(ids, kept.id)
+		bytes += len(textOf(kept.timer, nil, "args"))
 	}
 	return ids, false
 }

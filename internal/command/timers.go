@@ -47,6 +47,12 @@ func AppendListTimers(b []byte) []byte {
 	return codec.AppendUint(codec.AppendArrayLen(b, 1), uint64(ListTimers))
 }
 
+// AppendListTimersAfter is like AppendListTimers, for the failed timers with higher ids, in their order.
+// The list is empty at the end. Nodes before release 0.9 reject it.
+func AppendListTimersAfter(b []byte, after uint64) []byte {
+	return codec.AppendUints(codec.AppendArrayLen(b, 2), uint64(ListTimers), after)
+}
+
 // TimerList counts a cluster's timers and lists the failed ones.
 type TimerList struct {
 	Pending uint64        `json:"pending"`
