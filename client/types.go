@@ -96,6 +96,7 @@ type Script = command.Script
 //
 //	func (d *Description) Object(name string) (Object, bool)
 //	func (d *Description) ObjectNames() []string
+//	func (d Description) Size() int
 //
 //	type Object struct {
 //		Name      string

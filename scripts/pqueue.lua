@@ -209,7 +209,8 @@ function PQueue.query:qsize()
   return self.ready_count, self.count - self.ready_count, self.dead_count
 end
 
---- Returns how many dead letters were dropped because of the limit `dead`. O(1).
+--- Returns how many dead letters were dropped because of the limit `dead`. Those that the script of release 0.8 or earlier
+--- dropped are not counted. O(1).
 ---@return integer count
 function PQueue.query:dropped()
   return self.dropped_count or 0

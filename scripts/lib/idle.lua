@@ -62,7 +62,7 @@ end
 
 local function wake_one(self)
   if self.idle then
-    local key = next(self.idle)
+    local key = next(self.idle) --[[@as string]]
     idle.remove(self, key)
     emit(topic .. key)
   end
