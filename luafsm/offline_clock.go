@@ -96,15 +96,27 @@ func (m *Machine) moveTimers(byMs int64, moved map[string]map[float64]float64) {
 		sure(timers.SetString(timeKey(t.due, t.id), lua.LNil), timers.SetString(key, t.value), timers.Set(lua.LNumber(t.id), lua.LString(key)))
 	}
 	for _, section := range []string{sectionTimers, sectionParked, sectionFailed} {
-		eachTimer(m.store.Section(section), nil, func(_ int64, t *state.Table) bool {
+		eachTimer(m.store.Section(section), nil, func(id int64, t *state.Table) bool {
 			moveClock(t, "due", byMs)
 			moveClock(t, "failed", byMs)
 			if set := timerSet(t); len(moved[set.Object]) > 0 {
-				sure(t.SetString("args", lua.LString(replaceNumbers(set.Args, moved[set.Object]))))
+				m.replaceArgs(id, t, section, replaceNumbers(set.Args, moved[set.Object]))
 			}
 			return true
 		})
 	}
+}
+
+// replaceArgs sets a timer's arguments. A failed timer's weight depends on their length.
+func (m *Machine) replaceArgs(id int64, t *state.Table, section string, args []byte) {
+	if section != sectionFailed {
+		sure(t.SetString("args", lua.LString(args)))
+		return
+	}
+	noteFailed(m.store, m.limits, id, t, false)
+	sure(t.SetString("args", lua.LString(args)))
+	noteFailed(m.store, m.limits, id, t, true)
+	m.noExcess = false
 }
 
 // replaceNumbers replaces each number in an encoded array that is a key of the given map

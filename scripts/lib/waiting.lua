@@ -20,7 +20,8 @@ return function(wait, start_watch, leave)
       changes:stop()
     end
   end
-  local register = rawget(_G, "on_interrupt") -- clients before 0.9 lack it
+  local system = rawget(_G, "os")            -- the playground lacks it
+  local register = type(system) == "table" and rawget(system, "on_interrupt") -- and so do clients before 0.9
   local handler = register and register(function()
     stop_watch()
     leave()

@@ -21,9 +21,9 @@ type cleanup struct {
 	fn   *lua.LFunction
 }
 
-// luaOnInterrupt implements on_interrupt(f).
+// luaOnInterrupt implements os.on_interrupt(f).
 func (s *Session) luaOnInterrupt(l *lua.LState) int {
-	s.must(l, s.mayChange("on_interrupt"))
+	s.must(l, s.mayChange("os.on_interrupt"))
 	t := s.sched.current
 	c := &cleanup{task: t, proc: t.proc, fn: l.CheckFunction(1)}
 	t.cleanups = append(t.cleanups, c)

@@ -102,7 +102,7 @@ func TestCleanupFollowsInterruptedCall(t *testing.T) {
 func TestCleanupTakesBoundedTime(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		b := startNodeSession(t)
-		b.interrupt(`for i = 1, 3 do on_interrupt(function() sleep(3) end) end sleep(600)`)
+		b.interrupt(`for i = 1, 3 do os.on_interrupt(function() sleep(3) end) end sleep(600)`)
 		began := time.Now()
 		b.session.Close()
 		if took := time.Since(began); took != cleanupTimeout {
@@ -118,14 +118,26 @@ func TestCleanupTakesBoundedTime(t *testing.T) {
 func TestWhichCleanupsRun(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		b := startNodeSession(t, "lock")
-		b.run(`function say(text) return on_interrupt(function() print(text) end) end`)
+		b.run(`function say(text) return os.on_interrupt(function() print(text) end) end`)
 		b.run(`do say("an earlier input") end`)
-		b.interrupt(`say("first") say("stopped"):stop() on_interrupt(function() error("broken") end) say("last")
+		b.interrupt(`say("first") say("stopped"):stop() os.on_interrupt(function() error("broken") end) say("last")
 			held = lock:hold("a", "ben") sleep(600)`)
 		b.run(`(lock:is_acquired("a"))`)
 		lines := strings.Split(b.out.Take(), "\n")
 		if len(lines) != 5 || lines[0] != "last" || !strings.Contains(lines[1], "broken") || lines[2] != "first" || lines[3] != "ben" {
 			t.Errorf("printed %q, want last, a warning, first, and that ben still holds the lock", lines)
 		}
+	})
+}
+
+// Programs may use the name on_interrupt for an object, or for a function that no helper calls.
+func TestOnInterruptIsAFreeName(t *testing.T) {
+	memnet.Run(t, "", func(t *testing.T) {
+		b := startNodeSession(t, "counter", "lock")
+		b.run(`do object("on_interrupt", "counter") end`)
+		b.run(`print((on_interrupt:inc()))`)
+		b.expectOutput("1\n")
+		b.run(`function on_interrupt() print("called") end lock:hold("a", "ann", 600):release()`)
+		b.expectOutput("")
 	})
 }

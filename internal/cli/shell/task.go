@@ -67,7 +67,7 @@ type task struct {
 	unconfirmed bool
 	unanswered  chan struct{} // closed when that call has ended
 
-	cleanups []*cleanup // from on_interrupt, the oldest first
+	cleanups []*cleanup // from os.on_interrupt, the oldest first
 	cleaning bool       // the task was interrupted, and is running them
 
 	unread   []*field // unread fields in the expressions being evaluated

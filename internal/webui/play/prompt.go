@@ -33,7 +33,7 @@ const (
 var allowed = []string{
 	"_G", "_VERSION", "assert", "error", "getmetatable", "ipairs", "next", "pairs", "pcall", "print", "rawequal", "rawget", "rawset", "select",
 	"setmetatable", "tonumber", "tostring", "type", "unpack", "xpcall", "coroutine", "json", "math", "string", "table",
-	"acting_as", "after", "await", "every", "help", "now", "object", "on_interrupt", "sleep", "watch",
+	"acting_as", "after", "await", "every", "help", "now", "object", "sleep", "watch",
 }
 
 // Cluster is the cluster that a Prompt is connected to.

@@ -118,7 +118,7 @@ function acting_as(name, f, ...) end
 --- Calls f if the running script or callback is interrupted, as by Ctrl-C. f has 5 seconds.
 ---@param f function
 ---@return syncsh.Timer
-function on_interrupt(f) end
+function os.on_interrupt(f) end
 
 --- Watches an object, a path such as `"kv.data"`, a query such as `"box:mine()"`, or a topic.
 --- Without a function, it returns a handle to wait on.
