@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -902,4 +903,20 @@ func runClient(t *testing.T, dir, command, program string, env ...string) string
 		t.Fatalf("%s: %v\n%s", command, err, out)
 	}
 	return strings.TrimSpace(string(out))
+}
+
+// A generated Python client joins the modules in one file, where a second definition of a name would
+// silently replace the first.
+func TestPythonModulesShareNoName(t *testing.T) {
+	definition := regexp.MustCompile(`(?m)^(?:def |async def |class )(\w+)|^(\w+)(?::[^=\n]+)? = `)
+	definedIn := map[string]string{}
+	for module := range strings.FieldsSeq(pythonModules + " " + python.helpers) {
+		for _, match := range definition.FindAllStringSubmatch(source(pythonRuntime+module+".py"), -1) {
+			name := match[1] + match[2]
+			if other, taken := definedIn[name]; taken && other != module && name != "__all__" {
+				t.Errorf("%s.py and %s.py both define %s", other, module, name)
+			}
+			definedIn[name] = module
+		}
+	}
 }

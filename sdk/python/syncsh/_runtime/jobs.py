@@ -18,7 +18,8 @@ from .threads import _Bell, _finish_before_exit, _in_thread, _running_loop
 from .values import SyncshError
 
 _OLDER_QUEUE = "not_found", "denied"  # the errors of a method that the deployed script or the user's permissions lack
-_BACKLOG = 2  # jobs that may wait for a busy pool. The loop's variable alone may keep one that was skipped.
+# Jobs that may wait for a busy pool. The loop's variable alone may keep one that was skipped.
+_UNBEGUN_MAX = 2
 _POOLED_MAX = 1024
 
 # The queues whose jobs this program hands on, rather than entering them in the loop's body.
@@ -217,7 +218,9 @@ class _Handoff:
             self.bell.wait(by)
 
     def _pool_is_busy(self) -> bool:
-        return len(self._unbegun) >= _BACKLOG and any(runner != self.looper for runner in self._running.copy().values())
+        return len(self._unbegun) >= _UNBEGUN_MAX and any(
+            runner != self.looper for runner in self._running.copy().values()
+        )
 
     def arrived(self, reservation: _Reservation) -> None:
         """Notes that a job is about to be entered, perhaps too late."""
