@@ -34,6 +34,7 @@ func TestNodeReportsUnknownVariables(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := unknownVariables(node, []string{
+		"SYNCSH_CA_FILE=tls.crt",
 		"SYNCSH_BACKUP_DIR=/backups", "SYNCSH_PORT=7400", "SYNCSH_KEYFILE=key",
 		"SYNCSH_BACKUP_TO=/backups", "SYNCSH_CONNECT=n1:7400", "SYNCSH_UNSET=", "OTHER=1",
 		// Kubernetes adds these for the services syncsh and syncsh-public.
