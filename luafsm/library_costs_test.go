@@ -116,6 +116,7 @@ o:ack(o:reserve().receipt)
 o:extend((next(o.taken))) o:expire(next(o.taken))
 o:fail((next(o.taken)))
 o:reserve_once("k") assert(o:release(o:reserve_once("k").receipt))
+o:reserve_or_wait("w") o:is_waiting("w") o:stop_waiting("w") o:dropped()
 o:revive(next(o.dead))
 o:forget(next(o.dead))
 o:dead_letters(10) o:peek() o:qsize() o:empty() o:full()`
