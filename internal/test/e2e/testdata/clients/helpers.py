@@ -359,6 +359,8 @@ def main():
     while threading.active_count() > 1 and time.monotonic() < by:
         time.sleep(0.05)
     left = tasks + threading.enumerate()[1:]
+    if hasattr(cluster, "close"):  # a cancelled wait leaves its line in the background, and may have reconnected for that
+        cluster.close()
     record("left", "-", len(left), left)
     sys.stdin.read()  # the test counts connections first
 
