@@ -76,7 +76,12 @@ func (r *Replica) logFull() bool {
 // would evict the in-memory snapshot that a follower is still receiving.
 func (r *Replica) dumpBreaksTransfer() bool {
 	return r.budget.Snapshots > 0 && r.snapshot.Bytes > r.budget.snapshotsKept()/2 && r.raft.LogBytes() < r.cfg.SnapshotBytes &&
-		slices.ContainsFunc(r.raft.Status().Followers, func(f raft.FollowerStatus) bool { return f.Alive && f.State == "snapshot" })
+		r.sendingSnapshot()
+}
+
+// sendingSnapshot reports whether a live follower is receiving this leader's snapshot.
+func (r *Replica) sendingSnapshot() bool {
+	return slices.ContainsFunc(r.raft.Status().Followers, func(f raft.FollowerStatus) bool { return f.Alive && f.State == "snapshot" })
 }
 
 // snapshotsKept returns how many bytes of older snapshots may stay in memory.

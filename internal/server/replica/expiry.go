@@ -29,6 +29,9 @@ const (
 	// periodsKept is how many whole periods of entries are kept for absent followers. Older ones
 	// would bring a deleted value back to the disk of a new member.
 	periodsKept = 3
+	// periodsPerTransfer is how far apart a leader's snapshots are while it is sending one. It has a
+	// limit, because a follower that can't install the snapshot must not keep deleted values alive.
+	periodsPerTransfer = periodsPerAge / 2
 	// requestsPerPeriod limits how often a follower requests an entry.
 	requestsPerPeriod = 4
 )
@@ -81,10 +84,13 @@ func (r *Replica) takeRoll() bool {
 }
 
 // periodDumpDue reports whether a snapshot would be the first to cover the segment that a period has ended.
+//
+// A transfer starts over once two newer snapshots have displaced its file, so one that outlasts two
+// periods would never end. A leader therefore takes fewer snapshots while it is sending one.
 func (r *Replica) periodDumpDue() bool {
 	for _, start := range r.expiry.starts {
 		if r.snapshot.Index < start && start <= r.emitted {
-			return true
+			return r.ran-r.snapshotAt >= periodsPerTransfer*r.cfg.PeriodMs || !r.sendingSnapshot()
 		}
 	}
 	return false

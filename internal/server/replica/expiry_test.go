@@ -104,3 +104,34 @@ func TestClientCannotRequestAnEntry(t *testing.T) {
 		t.Errorf("got %+v (answered: %v), want bad_argument", res, ok)
 	}
 }
+
+// Newer snapshots would displace the one that a slow follower is receiving. So the leader takes only
+// two per age meanwhile, and resumes once the follower has caught up.
+func TestSlowTransferPostponesSnapshots(t *testing.T) {
+	c := newTestCluster(t, 3, 0)
+	leader, slow := c.member(1), c.member(3)
+	snapshotsPerAge := func() (count int) {
+		for range time.Minute.Milliseconds() / TickMs {
+			before := leader.r.Snapshot().Index
+			c.tickN(1)
+			if leader.r.Snapshot().Index != before {
+				count++
+			}
+		}
+		return count
+	}
+	setAge(time.Minute, c.members...)
+	slow.down = true
+	snapshotsPerAge()
+
+	slow.down = false
+	slow.blockInstalls = true
+	c.tickUntil("the leader sends its snapshot", leader.r.sendingSnapshot)
+	if got := snapshotsPerAge(); got < 1 || got > 2 {
+		t.Errorf("the leader took %d snapshots during the transfer, want 1 or 2", got)
+	}
+	slow.blockInstalls = false
+	if got := snapshotsPerAge(); got < periodsPerAge {
+		t.Errorf("the leader took %d snapshots after the transfer, want %d", got, periodsPerAge)
+	}
+}
