@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/syncsh/syncsh/internal/wire"
 	"github.com/syncsh/syncsh/raft"
@@ -49,6 +50,10 @@ func (r *Replica) join(from raft.ID, m raft.Member) error {
 	for _, known := range config.Members {
 		switch {
 		case m.Name == "" || known.Name != m.Name:
+		case r.answers(known.ID) && !r.hasAcknowledged(known.ID):
+			// A new leader presumes that all members are live, for a number of ticks that a slow
+			// disk can stretch beyond the patience of a node that is rejected.
+			return nil
 		case r.answers(known.ID):
 			r.tell(from, wire.PeerMessage{JoinRefused: &wire.JoinRefused{By: known.ID, Addr: known.Addr}})
 			return nil
@@ -65,6 +70,11 @@ func (r *Replica) join(from raft.ID, m raft.Member) error {
 		return nil
 	}
 	return err
+}
+
+// hasAcknowledged reports whether a member has acknowledged an entry to this leader.
+func (r *Replica) hasAcknowledged(id raft.ID) bool {
+	return id == r.cfg.Self.ID || slices.ContainsFunc(r.raft.Status().Followers, func(f raft.FollowerStatus) bool { return f.ID == id && f.Match > 0 })
 }
 
 // move logs a member's address if the configuration has another one, so that the members find each

@@ -653,6 +653,7 @@ func TestAsksToJoinWithoutALeader(t *testing.T) {
 func TestJoinUnderTheNameOfAMember(t *testing.T) {
 	o := newTestReplica(t, 3)
 	o.becomeLeader()
+	var sent []raft.Message // all that the joins have caused
 	join := func(id raft.ID, name string) []peerSend {
 		t.Helper()
 		o.peerMessages = nil
@@ -660,6 +661,7 @@ func TestJoinUnderTheNameOfAMember(t *testing.T) {
 			t.Fatal(err)
 		}
 		o.processOutput()
+		sent = append(sent, o.messages...)
 		o.ackAll(2)
 		return o.peerMessages
 	}
@@ -667,7 +669,12 @@ func TestJoinUnderTheNameOfAMember(t *testing.T) {
 	if join(8, "x"); !isMember(8) {
 		t.Fatal("8 was not let in")
 	}
-	// Member 8 has only just joined, so it counts as responsive, and node 9 can't take its name.
+	// Member 8 has only just joined, so it counts as responsive. Node 9 must wait until that is known.
+	if got := join(9, "x"); len(got) != 0 || isMember(9) {
+		t.Fatalf("9 before 8 has responded: told %+v, config %v", got, o.r.Configuration())
+	}
+	o.messages = sent
+	o.ackAll(8)
 	got := join(9, "x")
 	if len(got) != 1 || got[0].to != 9 || got[0].msg.JoinRefused == nil || got[0].msg.JoinRefused.By != 8 || isMember(9) {
 		t.Fatalf("9 with the name of 8: told %+v, config %v", got, o.r.Configuration())
