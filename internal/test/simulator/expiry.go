@@ -22,11 +22,11 @@ func (p *profile) drawExpiry(seed uint64) {
 	if r.IntN(3) != 0 {
 		return
 	}
-	p.PeriodMs = pick[int64](r, 700, 1500, 3000)
+	// A follower whose clock is ahead requests four entries per period. The members can only be seen
+	// to agree if each commits before the next. A snapshot's transfer must also fit in six periods.
+	p.PeriodMs = pick[int64](r, 3000, 4000, 5000)
 	p.OddOnly = r.IntN(3) == 0
-	if p.wide() { // an entry must commit within a period
-		p.PeriodMs = 3000
-	}
+	p.PeriodMs = max(p.PeriodMs, 16*p.RoundTrip.Milliseconds())
 }
 
 func (m *member) periodMs() int64 {
