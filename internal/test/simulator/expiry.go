@@ -23,10 +23,13 @@ func (p *profile) drawExpiry(seed uint64) {
 		return
 	}
 	// A follower whose clock is ahead requests four entries per period. The members can only be seen
-	// to agree if each commits before the next. A snapshot's transfer must also fit in six periods.
+	// to agree if each commits before the next.
 	p.PeriodMs = pick[int64](r, 3000, 4000, 5000)
 	p.OddOnly = r.IntN(3) == 0
 	p.PeriodMs = max(p.PeriodMs, 16*p.RoundTrip.Milliseconds())
+	// Dozens of reordered chunks take so long that only a cluster without any entries keeps its
+	// snapshot until they have arrived.
+	p.Raft.SnapshotChunkBytes = max(p.Raft.SnapshotChunkBytes, 700)
 }
 
 func (m *member) periodMs() int64 {
