@@ -15,17 +15,6 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// enterLine types a line at the prompt. It then waits for each of the expected strings to appear,
-// in order, and finally for the next prompt.
-func (p *terminalUser) enterLine(line string, want ...string) {
-	p.t.Helper()
-	p.typeKeys(line + "\r")
-	for _, text := range want {
-		p.awaitText(text)
-	}
-	p.awaitText("> ")
-}
-
 func writeFile(t *testing.T, file, text string) {
 	t.Helper()
 	if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
