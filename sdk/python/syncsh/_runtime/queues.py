@@ -196,8 +196,9 @@ class _Crew:
 class _Jobs:
     """One loop over a consumer. Unlike a generator, it continues after a wait has been interrupted."""
 
+    _last: _Reservation | None = None
+
     def __init__(self, new_taker: typing.Callable[[_Handoff], _Taker]):
-        self._last: _Reservation | None = None
         self._handoff = _Handoff()
         self._new_taker = new_taker
         self._taker = new_taker(self._handoff)

@@ -164,7 +164,9 @@ class Watch(Iterator[dict[str, Any]]):
         self._closed = True
         self._feed.close()
 
-    __del__ = close
+    def __del__(self) -> None:
+        if hasattr(self, "_feed"):  # Ctrl-C may have ended __init__
+            self.close()
 
 
 _Watch = Watch  # its name before 0.6
