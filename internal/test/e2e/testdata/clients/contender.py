@@ -1,6 +1,7 @@
 """A contender of helpertable_test.go. Its argument selects threads or asyncio."""
 
 import asyncio
+import atexit
 import json
 import signal
 import sys
@@ -49,7 +50,34 @@ async def acontend(how):
     return "done"
 
 
-signal.signal(signal.SIGINT, signal.default_int_handler)  # the parent may ignore it
+def deliver_every_interrupt():
+    """Python can lose a Ctrl-C, which a person would press again.
+
+    It drops an exception that is raised in a finalizer, and overlooks a signal that arrives just
+    before it blocks. A tick repeats the first, and reveals the second. It ends no wait by itself.
+    """
+    dropped = []
+
+    def on_unraisable(event):
+        if event.exc_type is KeyboardInterrupt:
+            dropped.append(True)
+        else:
+            sys.__unraisablehook__(event)
+
+    def on_tick(*_):
+        if dropped:
+            dropped.clear()
+            raise KeyboardInterrupt
+
+    sys.unraisablehook = on_unraisable
+    signal.signal(signal.SIGINT, signal.default_int_handler)  # the parent may ignore it
+    signal.signal(signal.SIGALRM, on_tick)
+    signal.setitimer(signal.ITIMER_REAL, 1, 1)
+    atexit.register(signal.setitimer, signal.ITIMER_REAL, 0)
+
+
+if sys.argv[1] == "threads":
+    deliver_every_interrupt()
 for line in iter(sys.stdin.readline, ""):
     try:
         how = json.loads(line)
