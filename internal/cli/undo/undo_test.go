@@ -19,6 +19,9 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/hold"
 	"github.com/syncsh/syncsh/internal/cli/load"
 	"github.com/syncsh/syncsh/internal/server/history"
+	"github.com/syncsh/syncsh/internal/server/node"
+	"github.com/syncsh/syncsh/internal/test/cluster"
+	"github.com/syncsh/syncsh/internal/test/fault"
 	"github.com/syncsh/syncsh/internal/test/memnet"
 	"github.com/syncsh/syncsh/persist"
 )
@@ -41,6 +44,47 @@ func TestUndoUnderTraffic(t *testing.T) {
 			o.FS = cfg.FS
 			time.Sleep(100 * time.Millisecond)
 			s.mustUndo(o)
+		}
+		calls := stop()
+		s.expect("bank.cents.ann", fmt.Sprint(1000+calls))
+	})
+}
+
+// One hold is enough although every sync is slow, and the command is far from the nodes.
+func TestUndoWithSlowDisksAndADistantCommand(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		distant := memnet.Of(t).NewHost()
+		memnet.Of(t).Delay(func(p memnet.Packet) time.Duration {
+			if distant.Touches(p) {
+				return 50 * time.Millisecond
+			}
+			return time.Millisecond
+		})
+		var disks []*fault.Disk
+		s := &scene{t: t}
+		s.Cluster = cluster.Start(t, 3, func(i int, cfg *node.Config) {
+			disks = append(disks, fault.NewDisk(persist.NewMemFS(), uint64(i)))
+			cfg.Data, cfg.FS, cfg.History = "data", disks[i], persist.History{Bytes: 1 << 30}
+		})
+		s.AwaitHealthy()
+		s.client = s.Dial(client.Config{})
+		s.deploy("bank.lua", bank)
+		for _, disk := range disks {
+			disk.Slow(80*time.Millisecond, 400*time.Millisecond)
+		}
+
+		stop := s.keepCalling("bank:add", "ann", 1)
+		for i, addr := range s.Addrs {
+			o := s.options(s.call("bank:add", "ann", 50_000))
+			o.FS = disks[i]
+			repairs := 0
+			c := s.Dial(client.Config{Addrs: []string{addr}, Dial: func(ctx context.Context, addr string) (net.Conn, error) {
+				conn, err := distant.Connect(ctx, addr)
+				return tappedConn{conn, func() { repairs++ }, new(atomic.Bool)}, err
+			}})
+			if _, err := Run(t.Context(), c, o); err != nil || repairs != 1 {
+				t.Errorf("through node %d, the undo sent %d repairs, and returned %v", i, repairs, err)
+			}
 		}
 		calls := stop()
 		s.expect("bank.cents.ann", fmt.Sprint(1000+calls))
