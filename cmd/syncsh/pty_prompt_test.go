@@ -135,12 +135,12 @@ func TestPromptOnCluster(t *testing.T) {
 		writeFile(t, dir+"/price.lua", "local P = object 'price'\nfunction P.query:get() return "+n+" end\nfunction P.replicated:set(n) self.n = n end\n")
 	}
 	writePriceScript("1")
-	start := func() *exec.Cmd {
+	start := func(logLine string) *exec.Cmd {
 		node, cmd := startREPL(t, "node", "--addr", addr, "--expect", "1", "--name", "n1", "--data", dir+"/data", dir+"/price.lua")
-		node.awaitText("msg=ready")
+		node.awaitText(logLine)
 		return cmd
 	}
-	node := start()
+	node := start("msg=deployed") // until the object exists, watch takes 'price.n' for a topic
 	writeFile(t, dir+"/editor", "#!/bin/sh\ngrep -q mine \"$1\" && exit\nsyncsh deploy -c "+addr+" "+dir+"/price.lua >/dev/null && echo '-- mine' >>\"$1\"\n")
 	t.Setenv("EDITOR", dir+"/editor")
 	t.Setenv("TMPDIR", t.TempDir())
@@ -150,7 +150,7 @@ func TestPromptOnCluster(t *testing.T) {
 	_ = node.Process.Kill()
 	_ = node.Wait()
 	p.awaitText("; retrying\n")
-	start()
+	start("msg=ready")
 	// The watch and the prompt reconnect independently, so accept their output in either order.
 	p.await(func() bool {
 		plain := controlSequences.ReplaceAll(p.unmatched, nil)
