@@ -44,6 +44,31 @@ func TestHoldGivesWayToAFillingQueue(t *testing.T) {
 	}
 }
 
+// A hold that arrives just as another ends is refused until the delayed calls are in the log.
+func TestHoldDelaysNoCallTwice(t *testing.T) {
+	o := newTestReplica(t, 3)
+	o.becomeLeader()
+	o.r.Done(Done{Applied: Applied{Index: o.r.Commit()}})
+	ask := func(id uint64, h wire.Hold) {
+		o.r.Submit(o, wire.Request{ID: id, Op: wire.OpHold, Payload: wire.AppendHold(nil, h)})
+	}
+	ask(1, wire.Hold{Session: 7})
+	o.submit(2, 10_000, command.AppendCall(nil, 0, 2, "o", "m", codec.AppendArrayLen(nil, 0)))
+	o.processOutput()
+	o.wantResponses("1 ok")
+
+	ask(3, wire.Hold{Session: 7, Release: true})
+	ask(4, wire.Hold{Session: 8})
+	o.wantResponses("3 ok", "4 overloaded")
+
+	o.processOutput()
+	ask(5, wire.Hold{Session: 8})
+	o.wantResponses()
+	if !o.r.holding() {
+		t.Error("the second hold has not begun")
+	}
+}
+
 // A follower can't send a hold to a leader of an older release, and says so at once.
 func TestHoldBeforeTheUpgrade(t *testing.T) {
 	o := newTestReplica(t, 3)
