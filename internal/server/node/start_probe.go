@@ -191,8 +191,8 @@ func (n *Node) hasMember(ctx context.Context, addr string) bool {
 }
 
 // The node gives up after its name is rejected refusalsMax times per second of the election
-// timeout. The leader's rejections arrive twice a second and may be temporary, because a
-// dead member with that name counts as live for one election timeout.
+// timeout. The leader's rejections arrive twice a second and may be temporary, because the
+// member with that name may have been running until a moment ago.
 const refusalsMax = 6
 
 // joinRefused handles the leader's report that the name is taken or the cluster is full.

@@ -3,7 +3,7 @@ package replica
 import (
 	"errors"
 	"fmt"
-	"slices"
+	"maps"
 
 	"github.com/syncsh/syncsh/internal/wire"
 	"github.com/syncsh/syncsh/raft"
@@ -50,12 +50,8 @@ func (r *Replica) join(from raft.ID, m raft.Member) error {
 	for _, known := range config.Members {
 		switch {
 		case m.Name == "" || known.Name != m.Name:
-		case r.answers(known.ID) && !r.hasAcknowledged(known.ID):
-			// A new leader presumes that all members are live, for a number of ticks that a slow
-			// disk can stretch beyond the patience of a node that is rejected.
-			return nil
 		case r.answers(known.ID):
-			r.tell(from, wire.PeerMessage{JoinRefused: &wire.JoinRefused{By: known.ID, Addr: known.Addr}})
+			r.defendName(known, from)
 			return nil
 		case known.Role != raft.Voter:
 			change.Remove = append(change.Remove, known.ID)
@@ -72,9 +68,27 @@ func (r *Replica) join(from raft.ID, m raft.Member) error {
 	return err
 }
 
-// hasAcknowledged reports whether a member has acknowledged an entry to this leader.
-func (r *Replica) hasAcknowledged(id raft.ID) bool {
-	return id == r.cfg.Self.ID || slices.ContainsFunc(r.raft.Status().Followers, func(f raft.FollowerStatus) bool { return f.ID == id && f.Match > 0 })
+// defendName rejects a node that asks for a member's name, if that member has sent a message since the
+// previous such request. A node gives up after a few rejections, so each needs fresh evidence.
+// Replica.answers is not that: it holds for all members at the start of a term, and counts ticks, which
+// a leader misses while it waits for its disk.
+func (r *Replica) defendName(owner raft.Member, against raft.ID) {
+	if owner.ID == r.cfg.Self.ID || r.contested[owner.ID] {
+		r.tell(against, wire.PeerMessage{JoinRefused: &wire.JoinRefused{By: owner.ID, Addr: owner.Addr}})
+	}
+	r.contested[owner.ID] = false
+	config := r.raft.Configuration()
+	maps.DeleteFunc(r.contested, func(id raft.ID, _ bool) bool {
+		_, in := config.Member(id)
+		return !in
+	})
+}
+
+// noteSender records for defendName that a member is running.
+func (r *Replica) noteSender(id raft.ID) {
+	if _, isContested := r.contested[id]; isContested {
+		r.contested[id] = true
+	}
 }
 
 // move logs a member's address if the configuration has another one, so that the members find each

@@ -679,6 +679,13 @@ func TestJoinUnderTheNameOfAMember(t *testing.T) {
 	if len(got) != 1 || got[0].to != 9 || got[0].msg.JoinRefused == nil || got[0].msg.JoinRefused.By != 8 || isMember(9) {
 		t.Fatalf("9 with the name of 8: told %+v, config %v", got, o.r.Configuration())
 	}
+	// Member 8 dies while the leader waits for its disk, and so counts no tick. The requests that have
+	// queued up meanwhile must not use up the patience of node 9.
+	for range 10 {
+		if got := join(9, "x"); len(got) != 0 || isMember(9) {
+			t.Fatalf("9 without a new response from 8: told %+v, config %v", got, o.r.Configuration())
+		}
+	}
 	// Let two election timeouts pass, in which member 2 responds and member 8 does not.
 	for range 60 {
 		o.messages = nil
