@@ -80,6 +80,99 @@ func TestCrashDuringRoll(t *testing.T) {
 	}
 }
 
+// truncateAcrossSegments leaves two segments that end at indexes which the log will not reach again
+// for a long time, as on a deposed leader. It returns the number of the next, which truncates them.
+func (k *historyMember) truncateAcrossSegments() uint64 {
+	k.appendEntries(3)
+	committed := k.lastIndex
+	for range 2 {
+		k.lastIndex++
+		must(k.t, k.d.Append(save(raft.Entry{Index: k.lastIndex + 99, Term: 1, Span: 100, Kind: raft.EntryBatch})))
+		k.lastIndex += 99
+		must(k.t, k.d.Sync())
+		must(k.t, k.d.Roll())
+	}
+	must(k.t, k.d.Append(raft.Save{Truncate: true, TruncateTo: committed}))
+	k.lastIndex = committed
+	return k.d.log.segments[len(k.d.log.segments)-1].number
+}
+
+// passPeriod does what an idle member does in each period of its history's age.
+func (k *historyMember) passPeriod() {
+	k.appendEntries(1)
+	must(k.t, k.d.Roll())
+	k.snapshot(100)
+}
+
+// Entries that were truncated don't keep their segment, or those after it, on an idle member's disk.
+func TestTruncatedSegmentsExpire(t *testing.T) {
+	for name, history := range map[string]History{"without a history": {}, "in the history": {Age: time.Nanosecond}} {
+		t.Run(name, func(t *testing.T) {
+			t.Chdir(t.TempDir())
+			k := newHistoryMember(t, OSFS(), Options{History: history})
+			truncating := k.truncateAcrossSegments()
+			for range 3 {
+				k.passPeriod()
+			}
+			p, err := OpenPast("n", k.fs)
+			must(t, err)
+			if oldest := p.segments[0].number; oldest <= truncating {
+				t.Errorf("segment %d is still there", oldest)
+			}
+			k.checkReadable(k.lastIndex - 1)
+		})
+	}
+}
+
+// If the power fails while such segments are retired, the log may start beyond the snapshot. It loads
+// all the same, even from the older snapshot.
+func TestCrashWhileTruncatedSegmentsAreRetired(t *testing.T) {
+	for failAt, compacted := 0, false; !compacted; failAt++ {
+		for seed := range int64(8) {
+			m := NewMemFS()
+			k := newHistoryMember(t, m, Options{})
+			k.truncateAcrossSegments()
+			k.passPeriod()
+			k.appendEntries(1)
+			newest := writeSnapshot(t, k.d, k.lastIndex, []byte("state"))
+			ops := 0
+			m.SetFault(func(int, Op, string) (int, error) {
+				ops++
+				if ops > failAt {
+					return 0, syscall.EIO
+				}
+				return 0, nil
+			})
+			compacted = k.d.Compact(k.lastIndex) == nil
+			if left := len(k.d.log.segments); compacted && left != 1 {
+				t.Fatalf("the compaction has left %d segments", left)
+			}
+			m.Crash(seed)
+			m.SetFault(nil)
+			withoutNewest := m.Clone()
+			must(t, withoutNewest.Remove(filepath.Join("n", snapshotName(newest))))
+			for _, fs := range []FS{m, withoutNewest} {
+				if got := newHistoryMember(t, fs, Options{}).lastIndex; got != k.lastIndex {
+					t.Fatalf("after a crash in operation %d, the log ends at %d, want %d", failAt, got, k.lastIndex)
+				}
+			}
+		}
+	}
+}
+
+// Without Options.Sync a crash may lose the truncation, so the segments before it must stay.
+func TestUnsyncedTruncationRetiresNothing(t *testing.T) {
+	k := newHistoryMember(t, NewMemFS(), Options{})
+	k.d.opt.Sync = false
+	k.truncateAcrossSegments()
+	for range 3 {
+		k.passPeriod()
+	}
+	if oldest := k.d.log.segments[0].number; oldest != 1 {
+		t.Errorf("the log starts with segment %d, want 1", oldest)
+	}
+}
+
 // A partial snapshot holds data too. If it can't be removed at once, it must not stay until a restart.
 func TestAbandonedSnapshotIsRemovedLater(t *testing.T) {
 	m := NewMemFS()

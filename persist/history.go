@@ -247,13 +247,26 @@ func (p *Past) parts(names []string) (parts []part, bytes int64) {
 	for i, s := range p.Snapshots {
 		add(snapshotName(s), int64(s.Bytes), i+1)
 	}
-	for i, s := range p.segments[:max(len(p.segments)-1, 0)] {
-		end := p.segments[i+1].from
-		from, _ := slices.BinarySearchFunc(p.Snapshots, end, func(m raft.SnapshotMeta, i raft.Index) int { return cmp.Compare(m.Index, i) })
+	ends := p.validEnds()
+	for i, s := range p.segments[:len(ends)] {
+		from, _ := slices.BinarySearchFunc(p.Snapshots, ends[i], func(m raft.SnapshotMeta, i raft.Index) int { return cmp.Compare(m.Index, i) })
 		add(segmentName(s.number), s.size, from)
 	}
 	slices.SortStableFunc(parts, func(a, b part) int { return cmp.Compare(a.until.Index-1, b.until.Index-1) }) // 0 wraps around and sorts last
 	return parts, bytes
+}
+
+// validEnds returns, for each segment but the newest, an index after which it has no valid entries.
+// That is the lowest start of a later segment, since the log may have been truncated in between.
+func (p *Past) validEnds() []raft.Index {
+	if len(p.segments) == 0 {
+		return nil
+	}
+	ends := p.Starts()[1:]
+	for i := len(ends) - 2; i >= 0; i-- {
+		ends[i] = min(ends[i], ends[i+1])
+	}
+	return ends
 }
 
 // logEnd holds the log's last index and the write offset in the active segment.

@@ -387,11 +387,28 @@ func (d *Dir) Compact(upTo raft.Index) error {
 	return nil
 }
 
+// retirable returns how many of the oldest segments hold no valid entries after index upTo.
+//
+// If a segment ends before an earlier one does, it has truncated that one's later entries. Both can
+// go once the truncation is durable: after a crash between their removals, Load needs it to reach
+// back to the snapshot.
+func (l *log) retirable(upTo raft.Index) (count int) {
+	for i, s := range l.segments[:len(l.segments)-1] {
+		switch {
+		case s.end <= upTo:
+			count = i + 1
+		case l.behind:
+			return count
+		}
+	}
+	return count
+}
+
 // shorten retires the segments that hold no valid entries after index upTo. Their files are
 // not reused, because torn writes can be detected only if zeros follow the end of the log.
 func (d *Dir) shorten(l *log, upTo raft.Index) error {
 	before := len(l.segments)
-	for len(l.segments) > 1 && l.segments[0].end <= upTo {
+	for range l.retirable(upTo) {
 		err := d.giveUp(segmentName(l.segments[0].number))
 		if inUse(err) {
 			break // retry at the next compaction; removing later segments would leave a gap
