@@ -48,7 +48,10 @@ const (
 	// and replaces a worker after five requests.
 	gunicorn = "gunicorn --bind ADDR --workers 2 --max-requests 5 --timeout 600 --graceful-timeout 600 "
 	uwsgi    = "uwsgi --plugin python3 --http-socket ADDR --master --processes 2 --enable-threads --max-requests 5 " +
-		"--min-worker-lifetime 1 --worker-reload-mercy 600 --reload-mercy 600 --die-on-term --need-app --module app"
+		"--min-worker-lifetime 1 --worker-reload-mercy 600 --reload-mercy 600 --die-on-term --need-app --module app " +
+		"--hook-accepting print:" + uwsgiAccepting
+	// uwsgiAccepting is the line that a uWSGI worker logs once it has installed its signal handlers.
+	uwsgiAccepting = "Accepting"
 	// Run Celery with /usr/bin/python3, because Debian installs its packages for that interpreter,
 	// which may not be the first on PATH.
 	celery = "/usr/bin/python3 -m celery --app tasks worker --include app --pool prefork --concurrency 2 --max-tasks-per-child 5 " +
@@ -335,16 +338,19 @@ func (s *appServer) stop() {
 
 // awaitReplacedWorkers waits until uWSGI has replaced every worker process that has reached its
 // request limit. A shutdown would kill a worker that is still exiting, and lose the syncsh calls
-// that the worker has not finished sending.
+// that the worker has not finished sending. A worker that has just been forked still has the master's
+// signal handlers, so it would ignore the shutdown, and signal the other worker a second time.
 func (s *appServer) awaitReplacedWorkers() {
 	for deadline := time.Now().Add(appHangTimeout); s.name == "uwsgi" && !s.failed.Load(); {
 		time.Sleep(time.Second) // a worker logs its exit only after it has sent its last response
 		log, _ := os.ReadFile(filepath.Join(s.dir, s.name+".log"))
-		if strings.Count(string(log), "Seeya!") <= strings.Count(string(log), "Respawned uWSGI worker") {
+		started := strings.Count(string(log), uwsgiAccepting+"\n")
+		retired := strings.Count(string(log), "Seeya!")
+		if started-retired >= 2 {
 			return
 		}
 		if time.Now().After(deadline) {
-			s.fail("a worker hangs as it exits")
+			s.fail("a worker hangs as it exits or starts")
 		}
 	}
 }
