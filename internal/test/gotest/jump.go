@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// jumpMin is the smallest step of the wall clock that can explain a failure.
-const jumpMin = time.Second
+// jumpMin is the step of the wall clock at which a node raises the alarm clock_skew.
+const jumpMin = 10 * time.Second
 
 var started = time.Now()
 
@@ -18,9 +18,9 @@ func wallClockLead() time.Duration {
 	return now.Round(0).Sub(started) - now.Sub(started) // Round(0) drops the monotonic reading
 }
 
-// repeatAfterJump calls run, and calls it once more if it failed while the wall clock jumped. The
-// clock jumps when a laptop wakes or a virtual machine resumes. Every running node then raises the
-// alarm clock_skew, as it should, and a test that expects a healthy cluster fails.
+// repeatAfterJump calls run, and calls it once more if it failed while the wall clock jumped, as it
+// does when a paused virtual machine resumes. A running leader then raises the alarm clock_skew, as
+// it should, and a test that expects a healthy cluster fails.
 func repeatAfterJump(out io.Writer, lead func() time.Duration, run func() error) error {
 	before := lead()
 	err := run()

@@ -17,7 +17,7 @@ func TestRepeatAfterJump(t *testing.T) {
 	}{
 		"a pass":                      {results: []error{nil}},
 		"a failure":                   {results: []error{failure}},
-		"a failure with a tiny step":  {jump: 10 * time.Millisecond, results: []error{failure}},
+		"a failure with a small step": {jump: 5 * time.Second, results: []error{failure}},
 		"a pass despite a jump":       {jump: time.Minute, results: []error{nil}},
 		"a failure because of a jump": {jump: 52 * time.Second, results: []error{failure, nil}, says: "jumped by 52s"},
 		"a jump backwards":            {jump: -time.Minute, results: []error{failure, nil}, says: "jumped by -1m0s"},
