@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/raft"
 )
 
@@ -359,7 +360,7 @@ func TestBootstrapSimulation(t *testing.T) {
 	for expect := 1; expect <= 5; expect++ {
 		for extra := range 3 {
 			seeds := uint64(simSeeds)
-			if expect == 2 && extra == 1 && !testing.Short() {
+			if expect == 2 && extra == 1 && !effort.Quick() {
 				seeds = simSeedsForConflicts
 			}
 			for seed := range seeds {

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"net/netip"
 	"os"
@@ -18,6 +19,7 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/internal/test/fault"
 	"github.com/syncsh/syncsh/internal/test/nodetest"
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
@@ -28,6 +30,12 @@ var patience = wiretest.Patience
 var binary string
 
 func TestMain(m *testing.M) {
+	const noTest = "^$"
+	effort.IntegrationPackage(noTest)
+	if flag.Lookup("test.run").Value.String() == noTest && effort.Quick() {
+		m.Run() // without building the binary
+		return
+	}
 	flags := []string{"-tags", "chaos"}
 	if os.Getenv("CHAOS_RACE") != "" { // the race detector is optional because it requires a C compiler
 		flags = append([]string{"-race"}, flags...)

@@ -19,7 +19,7 @@ func runWithOneNode(t *testing.T, file string, stepsMin int) {
 func requireJQ(t *testing.T) {
 	t.Helper()
 	if _, err := exec.LookPath("jq"); err != nil {
-		t.Skip("the page needs jq")
+		t.Skip("needs jq")
 	}
 }
 

@@ -3,26 +3,63 @@ package effort
 import (
 	"flag"
 	"fmt"
+	"os"
 	"testing"
 )
 
+type skipRecorder struct {
+	testing.TB
+	skipped bool
+}
+
+func (r *skipRecorder) Skip(...any) { r.skipped = true }
+
 func TestTiers(t *testing.T) {
-	defer flag.Set("test.short", fmt.Sprint(testing.Short()))
-	for _, c := range []struct{ short, thorough, want string }{
-		{"true", "", "test [0 4] false"},
-		{"false", "", "integration [0 2 4] true"},
-		{"false", "1", "release [0 1 2 3 4] true"},
-		{"true", "1", "release [0 1 2 3 4] true"},
+	for _, c := range []struct{ tier, want string }{
+		{"", "test [0 4] false"},
+		{"quick", "test [0 4] false"},
+		{"integration", "integration [0 2 4] true"},
+		{"release", "release [0 1 2 3 4] true"},
 	} {
-		flag.Set("test.short", c.short)
-		t.Setenv("TEST_THOROUGH", c.thorough)
-		continued := false
-		t.Run("integration", func(t *testing.T) {
-			Integration(t)
-			continued = true
-		})
+		t.Setenv(tierVariable, c.tier)
+		test := &skipRecorder{TB: t}
+		Integration(test)
+		continued := !test.skipped
 		if got := fmt.Sprintf("%s %v %v", Pick("test", "integration", "release"), Sample([]int{0, 1, 2, 3, 4}, 4, 2), continued); got != c.want {
-			t.Errorf("TEST_THOROUGH=%s -short=%s: got %s, want %s", c.thorough, c.short, got, c.want)
+			t.Errorf("TEST_TIER=%s: got %s, want %s", c.tier, got, c.want)
+		}
+	}
+}
+
+// A misspelt tier must not pass with the quick tests alone.
+func TestUnknownTier(t *testing.T) {
+	t.Setenv(tierVariable, "integraton")
+	defer func() {
+		if recover() == nil {
+			t.Error("the tier was accepted")
+		}
+	}()
+	Quick()
+}
+
+func TestIntegrationPackage(t *testing.T) {
+	// Parsing the real arguments would overwrite the flags of each case.
+	defer func(flags *flag.FlagSet, args []string) { flag.CommandLine, os.Args = flags, args }(flag.CommandLine, os.Args)
+	for _, c := range []struct{ tier, arg, want string }{
+		{"", "-test.run=", "TEST_TIER=quick -run=Cheap"},
+		{"", "-test.run=Long", "TEST_TIER=integration -run=Long"},
+		{"", "-test.bench=Long", "TEST_TIER=integration -run="},
+		{"quick", "-test.run=Long", "TEST_TIER=quick -run=Long"},
+		{"integration", "-test.run=", "TEST_TIER=integration -run="},
+	} {
+		t.Setenv(tierVariable, c.tier)
+		os.Args = []string{"test", c.arg}
+		flag.CommandLine = flag.NewFlagSet("test", flag.PanicOnError)
+		run := flag.String("test.run", "", "")
+		flag.String("test.bench", "", "")
+		IntegrationPackage("Cheap")
+		if got := Setting() + " -run=" + *run; got != c.want {
+			t.Errorf("TEST_TIER=%s %s: got %s, want %s", c.tier, c.arg, got, c.want)
 		}
 	}
 }

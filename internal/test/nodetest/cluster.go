@@ -11,19 +11,23 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
 const poll = 20 * time.Millisecond
 
-// Build compiles the syncsh command and writes the binary to the given file. It enables cgo
-// only if the first flag is -race. It omits debugging information, which is slow to link.
+// Build compiles the syncsh command and writes the binary to the given file. It omits debugging
+// information, which is slow to link. As in a release, cgo is disabled, unless the first flag is -race.
+// The quick tier keeps the caller's setting, to reuse the packages that go test has compiled.
 func Build(file string, flags ...string) error {
 	args := append([]string{"build", "-buildvcs=false", "-ldflags=-w", "-o", file}, flags...)
 	build := exec.Command("go", append(args, "github.com/syncsh/syncsh/cmd/syncsh")...)
-	build.Env = append(os.Environ(), "CGO_ENABLED=0")
-	if len(flags) > 0 && flags[0] == "-race" {
-		build.Env = append(build.Env, "CGO_ENABLED=1")
+	switch {
+	case len(flags) > 0 && flags[0] == "-race":
+		build.Env = append(os.Environ(), "CGO_ENABLED=1")
+	case !effort.Quick():
+		build.Env = append(os.Environ(), "CGO_ENABLED=0")
 	}
 	if out, err := build.CombinedOutput(); err != nil {
 		return fmt.Errorf("building syncsh: %w\n%s", err, out)

@@ -5,5 +5,5 @@
 //
 // A seed fixes a run's cluster and faults, but not its timing. For more of them:
 //
-//	go test ./internal/test/outage -v -run 'TestOutages/large' -seeds 200
+//	TEST_TIER=integration go test ./internal/test/outage -v -run 'TestOutages/large' -seeds 200
 package outage

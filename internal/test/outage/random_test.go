@@ -61,7 +61,9 @@ type plannedTask struct {
 // Faults and an operator's tasks overlap at random. Afterwards the cluster and its clients recover by
 // themselves. No call is lost or repeated, and no alarm, goroutine or budgeted byte is left.
 func TestRandomOutages(t *testing.T) {
-	effort.Integration(t)
+	if *seeds == 0 {
+		effort.Integration(t)
+	}
 	for seed := range cmp.Or(*seeds, 4) {
 		memnet.Run(t, fmt.Sprint(seed), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(uint64(seed), 1))
