@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/raft"
 )
 
@@ -88,7 +89,7 @@ type crashRun struct {
 // and 76 in raft/testdata/README.md).
 func TestCrash(t *testing.T) {
 	seeds := int64(400)
-	if testing.Short() {
+	if effort.Quick() {
 		seeds = 60
 	}
 	coverage := map[string]int{}
@@ -149,7 +150,7 @@ func run(t *testing.T, seed int64, seen map[string]int) {
 
 func (c *crashRun) fail(format string, args ...any) {
 	c.t.Helper()
-	c.t.Errorf("seed %d (go test ./persist -run %s): %s", c.seed, c.reproCommand, fmt.Sprintf(format, args...))
+	c.t.Errorf("seed %d (%s go test ./persist -run %s): %s", c.seed, effort.Setting(), c.reproCommand, fmt.Sprintf(format, args...))
 }
 
 // recover reopens the data directory after a crash, without injecting faults, and checks the

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/raft"
 )
 
@@ -100,7 +101,7 @@ func corruptionStep() int {
 	switch {
 	case *everything:
 		return 1
-	case testing.Short():
+	case effort.Quick():
 		return 101
 	}
 	return 7

@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/raft"
 )
 
@@ -199,7 +200,7 @@ func TestStoragePrefixes(t *testing.T) {
 	switch {
 	case *everything:
 		seeds, lossSeeds = 6, 5
-	case testing.Short():
+	case effort.Quick():
 		step = 5
 	}
 	counts := newTally(t, "prefixes of operations")

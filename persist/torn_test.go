@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/raft"
 )
 
@@ -97,11 +98,11 @@ func tailPayloads() map[string][]byte {
 }
 
 // loopStep returns the increment for a loop over record alignments or file offsets. It returns
-// normalStep, except under `go test -short` (used with the race detector), where it returns the
-// larger shortModeStep to save time.
-func loopStep(normalStep, shortModeStep int) int {
-	if testing.Short() {
-		return shortModeStep
+// normalStep, except in the quick tier (also used with the race detector), where it returns the
+// larger quickStep to save time.
+func loopStep(normalStep, quickStep int) int {
+	if effort.Quick() {
+		return quickStep
 	}
 	return normalStep
 }

@@ -96,7 +96,7 @@ func TestCronAgreesWithReference(t *testing.T) {
 			t.Errorf("%q after %v in %v: got %v, but the reference gives %v", spec, from, zone, ours, theirs)
 		}
 	}
-	if len(seen) != 3 && !testing.Short() { // a small sample may miss the rare cases
+	if len(seen) != 3 && !effort.Quick() { // a small sample may miss the rare cases
 		t.Errorf("the schedules cover only %v", seen)
 	}
 }

@@ -96,9 +96,7 @@ func TestScripts(t *testing.T) {
 		Setup: func(e *testscript.Env) error {
 			e.Vars = append(e.Vars, "XDG_STATE_HOME="+filepath.Join(e.WorkDir, "state"), "XDG_CONFIG_HOME="+filepath.Join(e.WorkDir, "config"),
 				"SCRIPTS="+scriptsDir(t), "NOBODY="+wiretest.Addrs(t, 1)[0])
-			if testing.Short() {
-				e.Setenv("GOGC", "400") // saves a fifth of the CPU time of these short commands
-			}
+			e.Setenv("GOGC", "400") // saves a fifth of the CPU time of these short commands
 			e.Values[clusterKey{}] = &testCluster{dir: filepath.Join(e.WorkDir, "n1"), addr: wiretest.Addrs(t, 1)[0]}
 			e.Values[threeKey{}] = new(threeNodes)
 			e.Defer(func() { e.Values[clusterKey{}].(*testCluster).kill() })

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	lua "github.com/yuin/gopher-lua"
+
+	"github.com/syncsh/syncsh/internal/test/effort"
 )
 
 // modelTable is a table in a simple model of the state, built from Go maps.
@@ -347,7 +349,7 @@ func (w *modeledStore) randomCall() {
 // those must depend only on the content and not on the history of writes.
 func TestModel(t *testing.T) {
 	seeds := uint64(60)
-	if testing.Short() {
+	if effort.Quick() {
 		seeds = 10
 	}
 	for seed := range seeds {

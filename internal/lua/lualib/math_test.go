@@ -113,7 +113,7 @@ func TestMathError(t *testing.T) {
 
 func TestPowError(t *testing.T) {
 	n := 6000
-	if testing.Short() {
+	if effort.Quick() {
 		n = 300
 	}
 	r := NewRand(2)
@@ -151,7 +151,7 @@ func TestPowError(t *testing.T) {
 
 func TestAtan2Error(t *testing.T) {
 	n := 4000
-	if testing.Short() {
+	if effort.Quick() {
 		n = 300
 	}
 	r := NewRand(3)

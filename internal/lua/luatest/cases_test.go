@@ -3,6 +3,8 @@ package luatest
 import (
 	"strings"
 	"testing"
+
+	"github.com/syncsh/syncsh/internal/test/effort"
 )
 
 // cases are regression tests for bugs in the compiler and calling convention of gopher-lua, the Lua
@@ -276,7 +278,7 @@ function X.kind:run(...) return all(self:values(...)) end`, "\n")}
 func TestCases(t *testing.T) {
 	j := newComparer(t)
 	defer j.close()
-	installed := !testing.Short() && missingLua() == ""
+	installed := !effort.Quick() && missingLua() == ""
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			p := caseProgram(c.lua)

@@ -4,6 +4,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/syncsh/syncsh/internal/test/effort"
 )
 
 const requireAll = `local hash, base64, uuid, time = require("syncsh.hash"), require("syncsh.base64"), require("syncsh.uuid"), require("syncsh.time")
@@ -99,7 +101,7 @@ try(bit32.band) try(bit32.bor) try(bit32.btest) try(bit32.bxor, 1, 2, 7)`, "2400
   end
 end`, "667082"},
 	} {
-		if path, err := exec.LookPath(c.interpreter); err == nil && !testing.Short() {
+		if path, err := exec.LookPath(c.interpreter); err == nil && !effort.Quick() {
 			out, err := exec.Command(path, "-e", checksumSource+c.calls+" print(sum)").CombinedOutput()
 			if got := strings.TrimSpace(string(out)); err != nil || got != c.wantSum {
 				t.Errorf("%s prints %s, %v; want %s", c.interpreter, got, err, c.wantSum)

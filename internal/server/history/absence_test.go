@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/persist"
 )
@@ -87,7 +88,7 @@ func TestAbsenceIsAValue(t *testing.T) {
 		last := each("ban", 11, 13)
 		p := open(t, "n1", fs)
 		starts := []uint64{someBanned, 0, allExist}
-		if testing.Short() {
+		if effort.Quick() {
 			starts = starts[:1]
 		}
 		for _, from := range starts {

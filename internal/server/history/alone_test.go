@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/persist"
 )
@@ -149,7 +150,7 @@ func failuresOf(t *testing.T, p *Past, scripts ...command.Script) (failures []st
 // on each other. With a crash in one file, it fails whenever that file shows the crash alone.
 func TestDirectoryFailsWheneverAFileCrashesAlone(t *testing.T) {
 	seeds, crashes := 120, 0
-	if testing.Short() {
+	if effort.Quick() {
 		seeds = 25
 	}
 	for seed := range uint64(seeds) {

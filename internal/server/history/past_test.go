@@ -14,6 +14,7 @@ import (
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/persist"
 	"github.com/syncsh/syncsh/raft"
@@ -374,7 +375,7 @@ func TestRehearsalFindsMutant(t *testing.T) {
 	correct := command.Script{Name: "ledger.lua", Source: ledgerScript}
 	w.deploy(correct)
 	calls := 100_000
-	if testing.Short() {
+	if effort.Quick() {
 		calls = 5000
 	}
 	var batch [][]byte

@@ -70,7 +70,7 @@ func TestLibrary(t *testing.T) {
 	if !r.Passed {
 		t.Error(text)
 	}
-	if testing.Short() {
+	if effort.Quick() {
 		return // a short run has too few seeds to encounter every kind of fault
 	}
 	f := r.Faults

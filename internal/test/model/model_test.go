@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/luafsm"
 )
 
@@ -56,7 +57,7 @@ func TestModel(t *testing.T) {
 	first, last := uint64(1), *seeds
 	if *seed > 0 {
 		first, last = *seed, *seed
-	} else if testing.Short() {
+	} else if effort.Quick() {
 		last = min(last, 2)
 	}
 	reached := map[string]bool{}
@@ -77,7 +78,7 @@ func TestModel(t *testing.T) {
 			}
 		}
 	}
-	if first == last || testing.Short() {
+	if first == last || effort.Quick() {
 		return // with so few seeds, some actions and situations may never occur
 	}
 	for _, a := range actions {
