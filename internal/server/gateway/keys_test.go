@@ -84,7 +84,7 @@ func TestLastKeyIsWithdrawn(t *testing.T) {
 	}
 }
 
-// A gateway that starts while its issuer is down serves strangers, and accepts no token until the
+// A gateway that starts while its issuer is down serves anonymous callers, and accepts no token until the
 // issuer is back.
 func TestStartWithoutIssuer(t *testing.T) {
 	t.Parallel()

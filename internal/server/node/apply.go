@@ -57,7 +57,7 @@ func (n *Node) apply(a *replica.Applier) {
 			continue
 		case <-sweep:
 			more := a.Sweep(sweepTables)
-			if n.boundVersions(a); !more && n.retained.Load() == 0 {
+			if n.boundVersions(a); !more && n.holders.versions.Load() == 0 {
 				sweep = nil
 			} else {
 				sweep = time.After(sweepEvery)

@@ -20,7 +20,7 @@ func TestHoldersGiveWayToAnOverrun(t *testing.T) {
 	var all holders
 	var memory fakeHeap
 	all.followHeap(&memory)
-	for _, h := range []*Holder{&all.arriving, &all.unfetched, &all.querying, &all.retained} {
+	for _, h := range []*Holder{&all.requests, &all.responses, &all.queries, &all.versions} {
 		h.limit.Store(1000)
 		for _, overrun := range []bool{false, true, false} {
 			memory.overrun.Store(overrun)

@@ -114,12 +114,12 @@ func TestQueriesShareTheirMemory(t *testing.T) {
 		others int64
 		want   command.Code
 	}{{0, command.CodeOK}, {1 << 40, command.CodeOverloaded}} {
-		n.querying.Add(c.others)
+		n.holders.queries.Add(c.others)
 		raw.send(wire.Request{Op: wire.OpQuery, Payload: command.AppendQuery(nil, "rows", "copy", codec.AppendArrayLen(nil, 0))})
 		if res := raw.readResponse(); res.Code != c.want {
 			t.Errorf("others use %d bytes: %v %s", c.others, res.Code, res.Message)
 		}
-		awaitCondition(t, "the memory", func() bool { return n.querying.Load() == c.others })
+		awaitCondition(t, "the memory", func() bool { return n.holders.queries.Load() == c.others })
 	}
 }
 

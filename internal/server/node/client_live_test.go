@@ -80,7 +80,7 @@ func TestLiveQueryThroughErrorsDeploysAndADrop(t *testing.T) {
 		t.Fatal(err)
 	}
 	checkLiveValue(t, l, "dropped")
-	awaitCondition(t, "the memory of live queries to be free", func() bool { return n.watches.Len() == 0 && n.watching.Load() == 0 })
+	awaitCondition(t, "the memory of live queries to be free", func() bool { return n.watches.Len() == 0 && n.holders.watches.Load() == 0 })
 }
 
 // After a client writes, its live query must return the new result, even if the query is slow. The
@@ -123,12 +123,12 @@ func TestLiveQueryDuringAHaltedMigration(t *testing.T) {
 func TestLiveQueriesStayWithinTheBudget(t *testing.T) {
 	n, cl := newGauge(t)
 	const limit = 100_000
-	n.watching.limit.Store(limit)
+	n.holders.watches.limit.Store(limit)
 	small, growing := liveOf(t, cl, "get"), liveOf(t, cl, "padded")
 	mustCall(t, cl, "gauge", "set", limit)
 	checkLiveValue(t, small, fmt.Sprint(limit))
-	awaitCondition(t, "the eviction", func() bool { return n.watching.shed.Load() > 0 })
-	if used := n.watching.Load(); used > limit/2 {
+	awaitCondition(t, "the eviction", func() bool { return n.holders.watches.shed.Load() > 0 })
+	if used := n.holders.watches.Load(); used > limit/2 {
 		t.Errorf("%d bytes are in use", used)
 	}
 	mustCall(t, cl, "gauge", "set", 3)
@@ -140,8 +140,8 @@ func TestLiveQueriesStayWithinTheBudget(t *testing.T) {
 		if res.Code == command.CodeOverloaded && opened > 10 {
 			break
 		}
-		if res.Code != command.CodeOK || n.watching.Load() > limit {
-			t.Fatalf("live query %d: %v %s, with %d bytes in use", opened, res.Code, res.Message, n.watching.Load())
+		if res.Code != command.CodeOK || n.holders.watches.Load() > limit {
+			t.Fatalf("live query %d: %v %s, with %d bytes in use", opened, res.Code, res.Message, n.holders.watches.Load())
 		}
 	}
 }

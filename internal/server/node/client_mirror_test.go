@@ -254,7 +254,7 @@ func TestWatchLargeValue(t *testing.T) {
 func TestWatchBudget(t *testing.T) {
 	n, cl := startTallyNode(t, Config{})
 	const limit, size = 1 << 20, 40_000
-	n.watching.limit.Store(limit)
+	n.holders.watches.limit.Store(limit)
 	o := client.WatchOptions{Object: "tally", Path: []any{"data", "x"}}
 	var slow []*watcher
 	for range 30 {
@@ -265,10 +265,10 @@ func TestWatchBudget(t *testing.T) {
 	quick.nextValue()
 	for i := range 60 {
 		mustCall(t, cl, "tally", "put", "x", fmt.Sprint(i, strings.Repeat("x", size)))
-		if e := quick.next(); e.Kind != client.WatchChanged || n.watching.Load() > limit {
-			t.Fatalf("call %d: %v, with %d bytes held", i, e.Kind, n.watching.Load())
+		if e := quick.next(); e.Kind != client.WatchChanged || n.holders.watches.Load() > limit {
+			t.Fatalf("call %d: %v, with %d bytes held", i, e.Kind, n.holders.watches.Load())
 		}
-		if shed := n.watching.shed.Load(); shed > 0 && i*size < limit/2 {
+		if shed := n.holders.watches.shed.Load(); shed > 0 && i*size < limit/2 {
 			t.Fatalf("out of memory after %d calls", i)
 		}
 	}

@@ -32,15 +32,15 @@ func TestUnreadResponsesOfOneClient(t *testing.T) {
 	c := newPipeClientConn(t, n)
 	const bytesBeingWritten = connBytesMax - 4<<20
 	c.out.writing = bytesBeingWritten
-	n.unfetched.Store(bytesBeingWritten)
+	n.holders.responses.Store(bytesBeingWritten)
 	for i := range 20 {
 		c.Reply(uint64(i), make([]byte, 1<<20))
-		if w := c.out.waiting(); w > connBytesMax || n.unfetched.Load() != int64(w) {
-			t.Fatalf("%d bytes wait, %d in all", w, n.unfetched.Load())
+		if w := c.out.waiting(); w > connBytesMax || n.holders.responses.Load() != int64(w) {
+			t.Fatalf("%d bytes wait, %d in all", w, n.holders.responses.Load())
 		}
 	}
-	if !c.Gone() || n.unfetched.Load() != bytesBeingWritten {
-		t.Errorf("gone %v, %d bytes are left", c.Gone(), n.unfetched.Load())
+	if !c.Gone() || n.holders.responses.Load() != bytesBeingWritten {
+		t.Errorf("gone %v, %d bytes are left", c.Gone(), n.holders.responses.Load())
 	}
 	// Consume the signal that would wake the connection's writer for the queued responses. The
 	// writer then sees only that the connection is done, and must still release their memory.
@@ -48,8 +48,8 @@ func TestUnreadResponsesOfOneClient(t *testing.T) {
 	done := make(chan struct{})
 	close(done)
 	c.write(done)
-	if n.unfetched.Load() != 0 {
-		t.Errorf("%d bytes are left of a client that is gone", n.unfetched.Load())
+	if n.holders.responses.Load() != 0 {
+		t.Errorf("%d bytes are left of a client that is gone", n.holders.responses.Load())
 	}
 }
 
@@ -58,7 +58,7 @@ func TestUnreadResponsesOfOneClient(t *testing.T) {
 // responses have been written, large responses are accepted again.
 func TestUnreadResponsesOfAllClients(t *testing.T) {
 	n := newBudgetOnlyNode(0)
-	n.unfetched.Store(n.unfetched.Limit() - 1<<20) // as if other clients' unread responses left only 1 MiB free
+	n.holders.responses.Store(n.holders.responses.Limit() - 1<<20) // as if other clients' unread responses left only 1 MiB free
 	c := newPipeClientConn(t, n)
 	queueResponse := func(size int) int {
 		before := len(c.out.buf)
@@ -90,7 +90,7 @@ func TestUnreadResponsesOfAllClients(t *testing.T) {
 		t.Errorf("%d bytes are being written, %d count", taken, w)
 	}
 	c.out.written()
-	n.unfetched.Add(-int64(taken))
+	n.holders.responses.Add(-int64(taken))
 	if got := queueResponse(1 << 19); got < 1<<19 {
 		t.Errorf("after the writer has written an answer has %d bytes", got)
 	}
@@ -109,7 +109,7 @@ func TestUnreadSmallResponsesOfAllClients(t *testing.T) {
 		for range (4 << 20) / len(small) {
 			c.Reply(1, small)
 		}
-		if all := n.unfetched.Load(); all > n.unfetched.Limit()+2*largeBytes*int64(len(clients)) {
+		if all := n.holders.responses.Load(); all > n.holders.responses.Limit()+2*largeBytes*int64(len(clients)) {
 			t.Fatalf("%d clients have %d bytes waiting", len(clients), all)
 		}
 	}

@@ -32,7 +32,6 @@ func TestCallTimings(t *testing.T) {
 	cl := dial(t, nodes[0])
 	deploy(t, cl)
 	cl.Close()
-	leaders, followers := 0, 0
 	for _, n := range nodes {
 		cl := dial(t, n)
 		st, err := cl.NodeStatus(context.Background())
@@ -56,18 +55,10 @@ func TestCallTimings(t *testing.T) {
 				t.Errorf("%s, which is a %s: %+v", n.Name(), st.Role, x)
 			}
 		}
-		if st.Role == "leader" {
-			leaders++
-		} else {
-			followers++
-		}
 		if r, err := cl.Exec(context.Background(), wire.OpPropose, wire.Linearizable, command.AppendCall(nil, 0, 0, "counter", "inc", nil)); err != nil || r.Times != nil {
 			t.Errorf("a call that is not measured: %+v, %v", r.Times, err)
 		}
 		cl.Close()
-	}
-	if leaders != 1 || followers != 2 {
-		t.Skipf("the leader changed: %d leaders, %d followers", leaders, followers)
 	}
 }
 

@@ -347,7 +347,7 @@ func TestWatchLagged(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if b := n.unfetched.Load() + n.watching.Load(); b > 2*watch.BacklogBytes {
+	if b := n.holders.responses.Load() + n.holders.watches.Load(); b > 2*watch.BacklogBytes {
 		t.Errorf("%d bytes wait for two clients", b)
 	}
 	next, lagged := 0, false
@@ -404,14 +404,14 @@ func TestWatchDistributorLags(t *testing.T) {
 	place := watchAt(t, cl, client.WatchOptions{Object: "tally", Path: []any{"data", "x"}})
 	place.nextValue()
 	const limit = 100_000
-	n.watching.limit.Store(limit)
+	n.holders.watches.limit.Store(limit)
 	text := strings.Repeat("x", 1000)
 	for i := range 40 {
 		if _, err := cl.Call(context.Background(), "tally", "put", "x", fmt.Sprint(i, text)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if b := n.watching.Load(); b > limit/3 {
+	if b := n.holders.watches.Load(); b > limit/3 {
 		t.Errorf("%d bytes of news", b)
 	}
 	release()
@@ -596,11 +596,11 @@ func TestWatchLeaks(t *testing.T) {
 		}
 	}
 	deadline := time.Now().Add(patience)
-	for (n.watches.Len() != 0 || n.unfetched.Load() != 0 || n.watching.Load() != 0) && time.Now().Before(deadline) {
+	for (n.watches.Len() != 0 || n.holders.responses.Load() != 0 || n.holders.watches.Load() != 0) && time.Now().Before(deadline) {
 		time.Sleep(TickInterval)
 	}
-	if n.watches.Len() != 0 || n.unfetched.Load() != 0 || n.watching.Load() != 0 {
-		t.Errorf("%d watches and %d+%d bytes are left", n.watches.Len(), n.unfetched.Load(), n.watching.Load())
+	if n.watches.Len() != 0 || n.holders.responses.Load() != 0 || n.holders.watches.Load() != 0 {
+		t.Errorf("%d watches and %d+%d bytes are left", n.watches.Len(), n.holders.responses.Load(), n.holders.watches.Load())
 	}
 	cl.Close()
 	stop(t, n)

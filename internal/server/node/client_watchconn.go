@@ -134,10 +134,10 @@ func (c *clientConn) forgetWatch(id uint64) {
 func (c *clientConn) send(size int, frames func([]byte) []byte) error {
 	for c.ctx.Err() == nil {
 		c.out.mu.Lock()
-		if before := len(c.out.buf); !c.out.closed && c.out.waiting() < watch.BatchBytes && (size <= watch.FreeBytes || c.node.unfetched.Admits(size)) {
+		if before := len(c.out.buf); !c.out.closed && c.out.waiting() < watch.BatchBytes && (size <= watch.FreeBytes || c.node.holders.responses.Admits(size)) {
 			c.out.reserve(size)
 			c.out.buf = frames(c.out.buf)
-			c.node.unfetched.Add(int64(len(c.out.buf) - before))
+			c.node.holders.responses.Add(int64(len(c.out.buf) - before))
 			c.out.mu.Unlock()
 			return nil
 		}

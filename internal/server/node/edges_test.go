@@ -355,15 +355,15 @@ func TestUnfinishedRequestsAreBounded(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	large := status(n.arriving.Limit() * 2 / 3)
+	large := status(n.holders.requests.Limit() * 2 / 3)
 	stopped, other := rawDial(t, n), rawDial(t, n)
 	send(stopped, large[:len(large)-1])
-	awaitCondition(t, "the request", func() bool { return n.arriving.Load() == int64(len(large)) })
+	awaitCondition(t, "the request", func() bool { return n.holders.requests.Load() == int64(len(large)) })
 	for _, c := range []struct {
 		frame []byte
 		code  command.Code
 		text  string
-	}{{large, command.CodeOverloaded, "too many large requests"}, {status(n.arriving.Limit()), command.CodeBadArgument, "message_bytes"}, {status(0), command.CodeOK, ""}} {
+	}{{large, command.CodeOverloaded, "too many large requests"}, {status(n.holders.requests.Limit()), command.CodeBadArgument, "message_bytes"}, {status(0), command.CodeOK, ""}} {
 		send(other, c.frame)
 		if res := other.readResponse(); res.Code != c.code || !strings.Contains(res.Message, c.text) {
 			t.Errorf("a request of %d bytes: %v, %q", len(c.frame), res.Code, res.Message)
@@ -373,8 +373,8 @@ func TestUnfinishedRequestsAreBounded(t *testing.T) {
 	if res := stopped.readResponse(); !strings.Contains(res.Message, "status: request of") {
 		t.Errorf("the completed request: %v, %q", res.Code, res.Message)
 	}
-	awaitCondition(t, "its memory", func() bool { return n.arriving.Load() == 0 })
+	awaitCondition(t, "its memory", func() bool { return n.holders.requests.Load() == 0 })
 	send(stopped, large[:len(large)-1])
 	stopped.conn.Close()
-	awaitCondition(t, "the memory", func() bool { return n.arriving.Load() == 0 && n.clients.Load() <= 2 })
+	awaitCondition(t, "the memory", func() bool { return n.holders.requests.Load() == 0 && n.clients.Load() <= 2 })
 }

@@ -19,9 +19,9 @@ import (
 // bootstrapFile stores the node's gossip.BootstrapState across restarts.
 const bootstrapFile = "bootstrap"
 
-// lookDir determines the node's identity. It locks an existing data directory, which must
+// loadIdentity determines the node's identity. It locks an existing data directory, which must
 // belong to this node. It creates nothing, so that a failed start leaves no trace.
-func (n *Node) lookDir() error {
+func (n *Node) loadIdentity() error {
 	n.id = raft.ID(random64())
 	if n.durability().Forgets() {
 		return nil
@@ -77,7 +77,7 @@ func (n *Node) loadDir() error {
 			return err
 		}
 	}
-	// Another process may have initialized the directory since lookDir.
+	// Another process may have initialized the directory since loadIdentity.
 	if err := id.Check(persist.Identity{NodeID: n.id, Name: n.cfg.Name}); err != nil {
 		return fmt.Errorf("data directory %s: %w", n.cfg.Data, err)
 	}
@@ -115,8 +115,8 @@ func (n *Node) belong(cluster string) error {
 	return nil
 }
 
-// foundAlone bootstraps a single-node cluster, unless the node already has data.
-func (n *Node) foundAlone() error {
+// bootstrapAlone bootstraps a single-node cluster, unless the node already has data.
+func (n *Node) bootstrapAlone() error {
 	if n.recovered.HasData() {
 		return nil
 	}

@@ -39,10 +39,10 @@ type answer struct {
 // errNoKey means that the remote node has a cluster key and this node has none.
 var errNoKey = errors.New("requires a cluster key")
 
-// askAround probes the join addresses to check that this node can join the cluster there.
+// probeJoinAddrs probes the join addresses to check that this node can join the cluster there.
 // It ignores nodes that don't respond. It runs only at startup, before anything is written
 // or served: a running member must not stop if another cluster takes over an address.
-func (n *Node) askAround() error {
+func (n *Node) probeJoinAddrs() error {
 	for began := time.Now(); ; {
 		answers, silent := n.askAll()
 		err := n.foreign(answers)

@@ -36,7 +36,7 @@ func newBigGateway(t *testing.T, c *client.Client) *Gateway {
 
 // A queryBatch is a request whose lines each return size bytes.
 type queryBatch struct {
-	visitor     string // empty for a stranger
+	visitor     string // empty for an anonymous caller
 	lines, size int
 	readAfter   time.Duration
 }

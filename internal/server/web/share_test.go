@@ -17,7 +17,7 @@ import (
 const ann, bob = "Visitor: ann", "Visitor: bob"
 
 // newGatewaySite returns a site whose gateway believes the header Visitor. Without that, a request
-// is a stranger's.
+// is an anonymous caller's.
 func newGatewaySite(t *testing.T) (*site, *Gateway) {
 	t.Parallel()
 	s := newSite(t, node.Config{})
@@ -34,7 +34,7 @@ func (g *Gateway) serveByHeader(w http.ResponseWriter, r *http.Request) {
 	if name := r.Header.Get("Visitor"); name != "" {
 		g.Serve(w, r, Visitor{Name: name, Expires: time.Now().Add(time.Hour), Trust: context.Background()})
 	} else {
-		g.ServeStranger(w, r)
+		g.ServeAnonymous(w, r)
 	}
 }
 
@@ -55,7 +55,7 @@ func (g *Gateway) sweepNow() (visitors int) {
 func awaitNoVisitors(t *testing.T, g *Gateway) {
 	t.Helper()
 	eventually(t, "the visitors are forgotten", func() bool {
-		return g.sweepNow() == 0 && g.strangers.isIdle() && g.server.subscriptions.Load() == 0 && g.server.answers.held.Load() == 0
+		return g.sweepNow() == 0 && g.anonymous.isIdle() && g.server.subscriptions.Load() == 0 && g.server.answers.held.Load() == 0
 	})
 }
 
@@ -241,8 +241,8 @@ func TestBatchLargerThanShare(t *testing.T) {
 	awaitNoVisitors(t, g)
 }
 
-// Strangers together get more than one visitor. When they have used it up, visitors notice nothing.
-func TestStrangersShare(t *testing.T) {
+// Anonymous callers together get more than one visitor. When they have used it up, visitors notice nothing.
+func TestAnonymousShare(t *testing.T) {
 	s, g := newGatewaySite(t)
 	s.deploySource("big.lua", bigScript)
 	const live = "/v1/live/counter/get?heartbeat=15s"
@@ -255,19 +255,19 @@ func TestStrangersShare(t *testing.T) {
 	theirs := s.openSharedStream(t.Context())
 	hers := s.openSharedStream(t.Context(), ann)
 	for i, r := range []resource{openRequests, openItems, subscriptionBytes} {
-		g.strangers.add(r, g.strangers.limit(r))
+		g.anonymous.add(r, g.anonymous.limit(r))
 		s.expect(503, "/without a token have reached the limit", theirs.addItemRequest(i+1, live), "")
 		s.expect(204, "", hers.addItemRequest(i+1, live), "", ann)
-		g.strangers.add(r, -g.strangers.limit(r))
+		g.anonymous.add(r, -g.anonymous.limit(r))
 		s.expect(204, "", theirs.addItemRequest(i+1, live), "")
 	}
 	const query = "POST /v1/call/big/get"
 	body := "[10000]" + strings.Repeat(" ", 2*chunkBytes)
 	for _, r := range []resource{openCalls, bodyBytes, unreadBytes} {
-		g.strangers.add(r, g.strangers.limit(r))
+		g.anonymous.add(r, g.anonymous.limit(r))
 		s.expect(503, "/overloaded", query, body)
 		s.expect(200, "/values", query, body, ann)
-		g.strangers.add(r, -g.strangers.limit(r))
+		g.anonymous.add(r, -g.anonymous.limit(r))
 		s.expect(200, "/values", query, body)
 	}
 	g.EndStreams()

@@ -11,14 +11,14 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// A stranger sends requests to a gateway without credentials, and may only run its public queries.
-// Nothing tells strangers apart, so they have one name and one share. Only the secrecy of a stream's
+// An anonymous caller sends requests to a gateway without credentials, and may only run its public queries.
+// Nothing tells anonymous callers apart, so they have one name and one share. Only the secrecy of a stream's
 // id keeps them from using each other's.
 
-// Public says what a Gateway serves to strangers.
+// Public says what a Gateway serves to anonymous callers.
 type Public struct {
 	Queries []string // each is OBJECT.METHOD, and has no other dot; OBJECT may end in *
-	Caller  string   // the name that strangers act for, which no visitor may have
+	Caller  string   // the name that anonymous callers act for, which no visitor may have
 }
 
 func (p *Public) has(object, method string) bool {
@@ -28,11 +28,11 @@ func (p *Public) has(object, method string) bool {
 	})
 }
 
-// strangerLease is how long a stranger's stream lasts without a renewal.
-const strangerLease = time.Hour
+// anonymousLease is how long an anonymous caller's stream lasts without a renewal.
+const anonymousLease = time.Hour
 
-// strangerRoutes lists what queries and live queries need.
-var strangerRoutes = routeList{
+// anonymousRoutes lists what queries and live queries need.
+var anonymousRoutes = routeList{
 	"GET /v1/call/", "POST /v1/call", "GET /v1/live/", "POST /v1/live/",
 	"GET /v1/stream", "DELETE /v1/stream/", "POST /v1/sync/",
 }
@@ -40,36 +40,36 @@ var strangerRoutes = routeList{
 // errNotPublic is the same for what exists and what doesn't.
 var errNotPublic = noLogin("authentication required: this is not a public query, and the request has no bearer token")
 
-// ServeStranger serves a request that has no credentials.
-func (g *Gateway) ServeStranger(w http.ResponseWriter, r *http.Request) {
+// ServeAnonymous serves a request that has no credentials.
+func (g *Gateway) ServeAnonymous(w http.ResponseWriter, r *http.Request) {
 	requestToken(w)
 	if len(g.public.Queries) == 0 {
 		writeProblem(w, errNotPublic)
 		return
 	}
-	if err := g.strangers.take(openRequests, 1); err != nil {
+	if err := g.anonymous.take(openRequests, 1); err != nil {
 		w.Header().Set("Connection", "close") // or those who keep retrying would use up the connections
 		writeProblem(w, err)
 		return
 	}
-	defer g.strangers.add(openRequests, -1)
-	from := Visitor{Name: g.public.Caller, Expires: time.Now().Add(strangerLease), Trust: context.Background()}
-	g.serve(w, r, &visit{Visitor: from, stranger: true, share: g.strangers})
+	defer g.anonymous.add(openRequests, -1)
+	from := Visitor{Name: g.public.Caller, Expires: time.Now().Add(anonymousLease), Trust: context.Background()}
+	g.serve(w, r, &visit{Visitor: from, anonymous: true, share: g.anonymous})
 }
 
-func (o *options) fromStranger() bool { return o.visit != nil && o.visit.stranger }
+func (o *options) isAnonymous() bool { return o.visit != nil && o.visit.anonymous }
 
 // isPublic reports whether the request has come to a gateway at which a method is public.
 func (o *options) isPublic(object, method string) bool {
 	return o.visit != nil && o.visit.public.has(object, method)
 }
 
-// checkStranger refuses a stranger's request that needs a login, before it costs the cluster anything.
-func (o *options) checkStranger(r *http.Request) error {
+// checkAnonymous refuses an anonymous caller's request that needs a login, before it costs the cluster anything.
+func (o *options) checkAnonymous(r *http.Request) error {
 	switch {
-	case !o.fromStranger():
+	case !o.isAnonymous():
 		return nil
-	case !strangerRoutes.has(r), o.key != nil, r.Header.Get(expectedHeader) != "":
+	case !anonymousRoutes.has(r), o.key != nil, r.Header.Get(expectedHeader) != "":
 		return errNotPublic
 	case r.PathValue("method") != "":
 		return o.checkPublic(r.PathValue("object"), r.PathValue("method"))
@@ -77,18 +77,18 @@ func (o *options) checkStranger(r *http.Request) error {
 	return nil
 }
 
-// checkPublic refuses a stranger a method that is not listed as public.
+// checkPublic refuses an anonymous caller a method that is not listed as public.
 func (o *options) checkPublic(object, method string) error {
-	if o.fromStranger() && !o.isPublic(object, method) {
+	if o.isAnonymous() && !o.isPublic(object, method) {
 		return errNotPublic
 	}
 	return nil
 }
 
-// checkPublicKind refuses a stranger a listed method that is not a query. If d is outdated, the
+// checkPublicKind refuses an anonymous caller a listed method that is not a query. If d is outdated, the
 // method is still sent as a query, which can't change the state.
 func (o *options) checkPublicKind(c *call, d *description) error {
-	if !o.fromStranger() {
+	if !o.isAnonymous() {
 		return nil
 	}
 	m, _, err := d.method(c.method)
