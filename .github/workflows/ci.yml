@@ -20,7 +20,7 @@ jobs:
           - check
           # The steps of make integration:
           - suite
-          - outages SEEDS=1, alerts
+          - alerts
           - unattended, helpers, appservers, gateway
           - distcheck
           - upgrade

@@ -1,6 +1,8 @@
 package arch
 
 import (
+	"go/ast"
+	"go/types"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -29,6 +31,21 @@ func TestWorkflowHasEveryStep(t *testing.T) {
 	for _, target := range regexp.MustCompile(`[a-z][a-z-]+`).FindAllString(recipe, -1) {
 		if target != "nice" && !strings.Contains(jobs, " "+target) {
 			t.Errorf("the workflow does not run make %s", target)
+		}
+	}
+}
+
+// No tier passes -short, and make suite repeats only tests that get their tier from package effort.
+func TestTiersComeFromEffort(t *testing.T) {
+	for _, source := range parseModule(t, true) {
+		for node := range ast.Preorder(source.ast) {
+			call, ok := node.(*ast.CallExpr)
+			if !ok || source.pkg == "internal/test/gotest" {
+				continue
+			}
+			if text := types.ExprString(call); text == "testing.Short()" || text == `os.Getenv("TEST_TIER")` {
+				t.Errorf("a test of %s calls %s; use effort.Quick or effort.Pick", source.pkg, text)
+			}
 		}
 	}
 }

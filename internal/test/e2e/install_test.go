@@ -15,6 +15,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
@@ -68,6 +69,9 @@ func TestInstall(t *testing.T) {
 	t.Run("wheel", testWheel)
 	t.Run("pip from git", func(t *testing.T) { testPipBuild(t, "git+file://"+source) })
 	t.Run("pip from a source archive", func(t *testing.T) {
+		if effort.Pick(true, true, false) {
+			t.Skip("run by make distcheck-all")
+		}
 		root := t.TempDir()
 		commandOutput(t, source, nil, "sh", "-c", `git archive HEAD | tar -x -C "$0"`, root)
 		testPipBuild(t, root)
@@ -96,6 +100,7 @@ func TestInstall(t *testing.T) {
 		binDir := t.TempDir()
 		commandOutput(t, t.TempDir(), []string{
 			"GOBIN=" + binDir, "GOMODCACHE=" + t.TempDir(), "GOFLAGS=-modcacherw -trimpath",
+			"GOGC=400", // a module with a version is compiled anew, and this saves the compiler time
 			// These settings keep "go install" off the network: syncsh comes from the checkout, and
 			// its dependencies from the module cache.
 			"GOPROXY=file://" + downloads, "GONOPROXY=" + module, "GOSUMDB=off", "GIT_ALLOW_PROTOCOL=file",

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/internal/test/nodetest"
 	"github.com/syncsh/syncsh/luafsm"
 )
@@ -68,27 +69,30 @@ func TestRollingUpgrade(t *testing.T) {
 	}
 }
 
-// releasesDir returns the directory into which `make upgrade` has built the binaries of past releases.
-// Each is named after its commit.
-func releasesDir(t *testing.T) string {
+// releasedBinary returns the path of the binary that `make upgrade` has built from a release's commit.
+// Only the release tier requires all of them.
+func releasedBinary(t *testing.T, commit string) string {
 	dir := os.Getenv("RELEASES")
 	if dir == "" {
 		t.Skip("needs the released binaries: make upgrade")
 	}
-	return dir
+	file := filepath.Join(dir, commit)
+	if _, err := os.Stat(file); err != nil && effort.Pick(true, true, false) {
+		t.Skip("run by make upgrade-all")
+	}
+	return file
 }
 
 // eachRelease runs the given function as a subtest for each past release, passing it the path of
 // that release's binary.
 func eachRelease(t *testing.T, test func(t *testing.T, binary string)) {
-	dir := releasesDir(t)
 	fixtures, _ := filepath.Glob("../release/testdata/*/trace")
 	if len(fixtures) == 0 {
 		t.Fatal("no releases")
 	}
 	for _, f := range fixtures {
 		commit := filepath.Base(filepath.Dir(f))
-		t.Run(commit, func(t *testing.T) { test(t, filepath.Join(dir, commit)) })
+		t.Run(commit, func(t *testing.T) { test(t, releasedBinary(t, commit)) })
 	}
 }
 

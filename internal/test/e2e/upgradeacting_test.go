@@ -30,7 +30,7 @@ function Book.query:me() return (select(2, caller())) end
 func TestApplicationServerOfRelease04(t *testing.T) {
 	c := newCluster(t, 1)
 	node := c.nodes[0]
-	node.Binary = filepath.Join(releasesDir(t), release04)
+	node.Binary = releasedBinary(t, release04)
 	c.cli, c.key = node.Binary, filepath.Join(c.dir, "cluster.key")
 	c.syncsh("keygen", c.key)
 	cert, private, script := filepath.Join(c.dir, "cert.pem"), filepath.Join(c.dir, "private.pem"), filepath.Join(c.dir, "book.lua")

@@ -4,8 +4,9 @@
 //	make integration    TEST_TIER=integration go test
 //	make release-check  TEST_TIER=release go test
 //
-// A test runs in every tier unless it says otherwise. make test must be quick, and the same on
-// every host, so:
+// A test runs in every tier unless it says otherwise. The Makefile's longer targets repeat it only if
+// it uses this package, directly or through a helper: see the command in ./tiered. make test must be
+// quick, and the same on every host, so:
 //
 //   - A test with many seeds, cases or records takes their number from [Pick] or [Sample], and
 //     aims for under a second of CPU time in make test. Each tier runs a subset of the next.

@@ -3,6 +3,9 @@
 // If the variable CI is "true", it also fails if a test was skipped for lack of a tool.
 // A run that failed while the host's clock jumped is repeated once.
 //
+// If the variable TEST_RECORD names a file, a line is appended to it for each test and subtest. Its
+// fields are separated by tabs: tier, result, package, test, seconds, and the reason for a skip.
+//
 // The message passed to t.Skip determines how a skipped test is listed:
 //
 //	t.Skip("tmux is not installed")       a missing tool
@@ -11,6 +14,7 @@ package main
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -30,7 +34,25 @@ func run(args []string) error {
 		r = newReport(os.Stdout, slices.Contains(args, "-v"))
 		return goTest(args, r)
 	})
+	if file := os.Getenv("TEST_RECORD"); file != "" {
+		err = errors.Join(err, appendRecord(file, r.record))
+	}
 	return cmp.Or(err, r.finish(os.Getenv("CI") == "true"))
+}
+
+// appendRecord appends the lines with a single write, since several targets may run side by side.
+func appendRecord(file string, lines []string) error {
+	tier := cmp.Or(os.Getenv("TEST_TIER"), "quick")
+	var text []byte
+	for _, line := range lines {
+		text = fmt.Appendf(text, "%s\t%s\n", tier, line)
+	}
+	f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(text)
+	return errors.Join(err, f.Close())
 }
 
 // goTest runs "go test", and passes its events to r.

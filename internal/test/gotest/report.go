@@ -16,6 +16,7 @@ import (
 // event is one line of "go test -json"; see "go doc test2json".
 type event struct {
 	Action, Package, Test, Output string
+	Elapsed                       float64 // seconds
 }
 
 // A report prints the events of a run as go test would, and counts what ran.
@@ -27,6 +28,7 @@ type report struct {
 	passed  int
 	failed  []string
 	skipped map[skipKind]map[string][]string // test names, by kind and message
+	record  []string                         // a line for each test that has ended
 }
 
 // packageRun is the state of a package whose tests have not finished.
@@ -143,6 +145,7 @@ func (r *report) addLine(p *packageRun, test, line string) {
 
 func (r *report) endTest(p *packageRun, e event) {
 	name := path.Base(e.Package) + "." + e.Test
+	message := ""
 	switch e.Action {
 	case "pass":
 		if !p.parents[e.Test] && !strings.HasPrefix(e.Test, "Benchmark") {
@@ -153,13 +156,14 @@ func (r *report) endTest(p *packageRun, e event) {
 		r.failed = append(r.failed, name)
 		r.print(p.output[e.Test])
 	case "skip":
-		message := skipMessage(p.output[e.Test])
+		message = skipMessage(p.output[e.Test])
 		kind := classify(message)
 		if r.skipped[kind] == nil {
 			r.skipped[kind] = map[string][]string{}
 		}
 		r.skipped[kind][message] = append(r.skipped[kind][message], name)
 	}
+	r.record = append(r.record, fmt.Sprintf("%s\t%s\t%s\t%.2f\t%s", e.Action, e.Package, e.Test, e.Elapsed, message))
 	delete(p.output, e.Test)
 }
 
