@@ -22,9 +22,13 @@ func (m *Machine) execChunk(b []byte, d *codec.Decoder) []byte {
 	x.object, x.remedy = "", remedyExec
 	defer m.prog.forgetRoutines()
 	start := len(b)
+	fields := d.Rest()
 	b, f := x.callChunk(command.AppendOKHead(b, m.current.index), d)
 	if f != nil {
 		return m.refuseFailure(b[:start], f)
+	}
+	if err := m.restoreTimers(fields); err != nil {
+		return m.refuse(b[:start], command.CodeBadArgument, "%s: timers to restore: %v", command.ChunkName, err)
 	}
 	m.keepEvents(x)
 	if err := m.store.Commit(); err != nil {

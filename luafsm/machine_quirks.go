@@ -180,6 +180,12 @@ const (
 	quirkOnlyASCIISpaces quirk = 8
 )
 
+// Quirks of version 8.
+const (
+	// The timers that an undo lists for restoring are ignored.
+	quirkNoRestoredTimers quirk = 9
+)
+
 // has reports whether the machine version in effect has a quirk.
 func (l *limits) has(q quirk) bool { return l.version < int(q) }
 

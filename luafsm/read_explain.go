@@ -165,7 +165,7 @@ func (q *Querier) explainCall(v *Version, user access.User, e *command.Explanati
 			e.Timers = append(e.Timers, t)
 		}
 	}
-	e.Cancelled = uint64(waiting + len(e.Timers) - left)
+	e.Cancelled = uint64(max(waiting+len(e.Timers)-left, 0)) // an undo may restore timers under old ids
 	return nil
 }
 

@@ -7,16 +7,29 @@ import (
 	"github.com/syncsh/syncsh/internal/codec"
 )
 
-// An Undo names what "syncsh undo" takes back. The state machine knows nothing of it: an undo is
+// An Undo names what "syncsh undo" takes back. The state machine does not read it: an undo is
 // an Exec command whose source comes from UndoSource.
 type Undo struct {
-	Indexes []uint64 // ascending; an import has the index of its first row
-	Imports []uint64 // those that stand for all rows of an import
-	Fix     uint64   // the deploy that has corrected those in Indexes, or 0
-	Keep    []string // the paths that stay as they are, in Lua notation
+	Indexes    []uint64 // ascending; an import has the index of its first row
+	Imports    []uint64 // those that stand for all rows of an import
+	Selections []Selection
+	Fix        uint64   // the deploy that has corrected those in Indexes, or 0
+	Keep       []string // the paths that stay as they are, in Lua notation
+	Rerun      []string // the methods whose later calls run again, as prototype:method
+	Skip       []string // those whose later calls stay without effect, if they had none
 
 	Objects []string // those that it changes; AppendUndo ignores them, since they are in the source
 }
+
+// A Selection stands for the calls in a range of indexes that pass its filters.
+type Selection struct {
+	From, To uint64 // both are included
+	By       string // a login's user, or the name that it acts for; empty for any
+	Method   string // object:method; empty for any
+}
+
+// UndoArgs is the number of arguments that every undo's chunk has.
+const UndoArgs = 5
 
 // The source of an undo is in the log, so any change to it must still recognize this one. Methods
 // and chunks can't compute an object's name, which is why the source lists the objects.
@@ -50,14 +63,37 @@ const UndoTooLate = "another command has run since the plan"
 //     that is open at that depth. A negative one opens the key's table at the next depth. The table
 //     at depth 1 is the list of the objects.
 //   - the ids of the timers to cancel
+//   - the timers to restore, if there are any: see AppendRestoredTimers
 func UndoSource(objects []string) string { return undoHead + strings.Join(objects, ", ") + undoTail }
+
+// An Undo has the short form whenever that can express it, since release 0.9 reads no other.
+const (
+	undoFieldsShort = 4
+	undoFields      = 7
+)
 
 // AppendUndo appends the first argument of an undo's chunk.
 func AppendUndo(b []byte, u Undo) []byte {
-	b = codec.AppendArrayLen(b, 4)
+	fields := undoFields
+	if len(u.Rerun)+len(u.Skip)+len(u.Selections) == 0 {
+		fields = undoFieldsShort
+	}
+	b = codec.AppendArrayLen(b, fields)
 	b = codec.AppendUints(codec.AppendArrayLen(b, len(u.Indexes)), u.Indexes...)
 	b = codec.AppendUints(codec.AppendArrayLen(b, len(u.Imports)), u.Imports...)
-	return appendStrings(codec.AppendUint(b, u.Fix), u.Keep)
+	b = appendStrings(codec.AppendUint(b, u.Fix), u.Keep)
+	if fields == undoFieldsShort {
+		return b
+	}
+	b = appendStrings(b, u.Rerun)
+	b = appendStrings(b, u.Skip)
+	b = codec.AppendArrayLen(b, len(u.Selections))
+	for _, s := range u.Selections {
+		b = codec.AppendUints(codec.AppendArrayLen(b, 4), s.From, s.To)
+		b = codec.AppendString(b, s.By)
+		b = codec.AppendString(b, s.Method)
+	}
+	return b
 }
 
 // Undo returns what c takes back, and whether it is an undo.
@@ -71,13 +107,26 @@ func (c *Command) Undo() (u Undo, ok bool) {
 		u.Objects = strings.Split(objects, ", ")
 	}
 	r := codec.NewReader(c.Args)
-	r.Array(5)
-	r.Array(4)
+	args := r.Len()
+	fields := r.Len()
+	if args != UndoArgs && args != UndoArgs+1 || fields != undoFieldsShort && fields != undoFields {
+		return u, false
+	}
 	u.Indexes = codec.List(&r, (*codec.Reader).Uint)
 	u.Imports = codec.List(&r, (*codec.Reader).Uint)
 	u.Fix = r.Uint()
 	u.Keep = codec.List(&r, (*codec.Reader).String)
-	return u, r.Err() == nil && len(u.Indexes) > 0
+	if fields == undoFields {
+		u.Rerun = codec.List(&r, (*codec.Reader).String)
+		u.Skip = codec.List(&r, (*codec.Reader).String)
+		u.Selections = codec.List(&r, readSelection)
+	}
+	return u, r.Err() == nil && len(u.Indexes)+len(u.Selections) > 0
+}
+
+func readSelection(r *codec.Reader) Selection {
+	r.Array(4)
+	return Selection{From: r.Uint(), To: r.Uint(), By: r.String(), Method: r.String()}
 }
 
 // isNotInList reports whether a character can't occur in a list of names, so that it may be code.
@@ -86,11 +135,14 @@ func isNotInList(r rune) bool {
 	return !isLetter && !strings.ContainsRune("0123456789_, ", r)
 }
 
-// Arguments returns the arguments of "syncsh undo" that give u.
+// Arguments returns the arguments of "syncsh undo" that give u, quoted for a shell.
 func (u Undo) Arguments() string {
 	var words []string
 	for _, index := range u.Indexes {
 		words = append(words, fmt.Sprint(index))
+	}
+	for _, s := range u.Selections {
+		words = append(words, s.String())
 	}
 	if len(u.Imports) > 0 {
 		words = append(words, "--import")
@@ -99,7 +151,34 @@ func (u Undo) Arguments() string {
 		words = append(words, "--fix", fmt.Sprint(u.Fix))
 	}
 	for _, path := range u.Keep {
-		words = append(words, "--keep", path)
+		words = append(words, "--keep", ShellWord(path))
+	}
+	for _, method := range u.Rerun {
+		words = append(words, "--rerun", ShellWord(method))
+	}
+	for _, method := range u.Skip {
+		words = append(words, "--skip", ShellWord(method))
 	}
 	return strings.Join(words, " ")
+}
+
+// String returns the arguments of "syncsh undo" that give s.
+func (s Selection) String() string {
+	text := fmt.Sprintf("%d..%d", s.From, s.To)
+	if s.By != "" {
+		text += " --by " + ShellWord(s.By)
+	}
+	if s.Method != "" {
+		text += " --method " + ShellWord(s.Method)
+	}
+	return text
+}
+
+// ShellWord quotes a string for a POSIX shell, if it needs that.
+func ShellWord(text string) string {
+	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-.,:/@"
+	if text != "" && strings.Trim(text, plain) == "" {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }

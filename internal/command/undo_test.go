@@ -30,3 +30,15 @@ func TestUndoIsRecognized(t *testing.T) {
 		}
 	}
 }
+
+// The log keeps an undo's ranges and answers, and they can be pasted into a shell.
+func TestUndoWithRangesAndAnswers(t *testing.T) {
+	want := Undo{Selections: []Selection{{3, 9, "o'neil", ""}, {5, 6, "", "bank:fee"}}, Rerun: []string{"bank:book"}, Skip: []string{"dict:pop"}}
+	c := Command{Source: UndoSource(nil), Args: AppendUndo(codec.AppendArrayLen(nil, UndoArgs+1), want)}
+	if got, ok := c.Undo(); !ok || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v and %v, expected %+v", got, ok, want)
+	}
+	if got := want.Arguments(); got != `3..9 --by 'o'\''neil' 5..6 --method bank:fee --rerun bank:book --skip dict:pop` {
+		t.Errorf("the arguments are %s", got)
+	}
+}
