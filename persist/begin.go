@@ -111,11 +111,7 @@ func (d *Dir) prepareAhead(size int64, again bool) {
 	case d.opt.Go == nil:
 		d.prepare(size)
 	default:
-		d.background.Add(1)
-		d.opt.Go(func() {
-			defer d.background.Done()
-			d.prepare(size)
-		})
+		d.inBackground(func() { d.prepare(size) })
 	}
 }
 

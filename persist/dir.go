@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/syncsh/syncsh/raft"
 )
@@ -53,9 +54,9 @@ type Options struct {
 	// Sync makes Dir.Sync call fsync. Without it, a process crash loses nothing, but a host
 	// crash may lose any unsynced data; Load then returns the log up to the first gap.
 	Sync bool
-	// Go, if not nil, runs f on another goroutine. It is used to preallocate segments in
-	// the background, and Close waits for these goroutines. If Go is nil, Sync and Flush
-	// create segments on demand.
+	// Go, if not nil, runs f on another goroutine. It is used to preallocate and delete
+	// segments in the background, and Close waits for these goroutines. If Go is nil, Sync and
+	// Flush create segments on demand, and Compact deletes them.
 	Go func(f func())
 	// History sets the retention of segments and snapshots that are no longer needed.
 	History History
@@ -108,7 +109,7 @@ type Dir struct {
 	snapshots  []raft.SnapshotMeta // verified snapshots, oldest first
 	older      raft.Index          // index of the second newest snapshot, or 0
 	sending    map[string]bool     // snapshots read by ReadRaw since the last one was published
-	abandoned  []string            // temporary snapshot files that could not be removed
+	abandoned  []string            // temporary files that await a sweep
 	tmpNext    int
 	spareBytes int64 // size of the preallocated segment, or 0
 	preparing  bool
@@ -116,6 +117,9 @@ type Dir struct {
 	missing    error  // see CheckFiles
 	tight      bool   // a write has run out of space since the last Reserve
 	tail       logEnd // where the written part of the log ends
+
+	sweeping sync.Mutex    // held while abandoned files are deleted
+	swept    atomic.Uint64 // counts those files
 
 	trimming sync.Mutex      // held while the history is trimmed
 	heads    map[string]head // cached file headers by name; guarded by trimming

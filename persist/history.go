@@ -28,11 +28,11 @@ type History struct {
 // by up to that interval, so it is part of the time in which a deleted value leaves the disk.
 const intervalsPerAge = 4
 
-// giveUp retires a file by moving it into the history. It deletes the file if the history
-// is disabled or the move fails, so that the history never blocks the node.
-func (d *Dir) giveUp(name string) error {
+// giveUp retires a file by moving it into the history. It passes the file to remove if the
+// history is disabled or the move fails, so that the history never blocks the node.
+func (d *Dir) giveUp(name string, remove func(name string) error) error {
 	if d.opt.History == (History{}) {
-		return d.remove(name)
+		return remove(name)
 	}
 	to := d.file(filepath.Join(HistoryDir, name))
 	err := d.fs.Rename(d.file(name), to)
@@ -44,14 +44,13 @@ func (d *Dir) giveUp(name string) error {
 	if err == nil {
 		return nil
 	}
-	removeErr := d.fs.Remove(d.file(name))
-	if errors.Is(removeErr, fs.ErrNotExist) { // there was nothing to move
+	if _, statErr := d.fs.ModTime(d.file(name)); errors.Is(statErr, fs.ErrNotExist) { // there was nothing to move
 		return nil
 	}
 	if d.opt.HistoryFailed != nil {
 		d.opt.HistoryFailed(err)
 	}
-	return removeErr
+	return remove(name)
 }
 
 func (d *Dir) remove(name string) error {
@@ -174,13 +173,18 @@ func (d *Dir) shortenHistory(p *Past, names []string, more func(left int64, unti
 }
 
 // withSpace calls the write function. Each time that fails for lack of space, withSpace
-// frees at least the given number of bytes from the history and retries. It gives up when
-// nothing is left to remove.
+// deletes the abandoned files, or else at least the given number of bytes of the history, and
+// retries. It gives up when nothing is left to remove.
 func (d *Dir) withSpace(bytes int64, write func() error) error {
 	for {
+		swept := d.swept.Load()
 		err := write()
 		if !errors.Is(spaceError(err), ErrNoSpace) {
 			return err
+		}
+		d.sweep()
+		if d.swept.Load() != swept {
+			continue
 		}
 		removed, failed := d.shrinkHistory(bytes)
 		if removed > 0 {

@@ -588,7 +588,7 @@ func (d *Dir) finishLoad(r *replay, old []uint64) error {
 		return err
 	}
 	for _, number := range old {
-		if err := d.giveUp(segmentName(number)); err != nil {
+		if err := d.giveUp(segmentName(number), d.remove); err != nil {
 			return err
 		}
 		d.note("removed %s, which is no longer part of the log", segmentName(number))

@@ -407,9 +407,10 @@ func (l *log) retirable(upTo raft.Index) (count int) {
 // shorten retires the segments that hold no valid entries after index upTo. Their files are
 // not reused, because torn writes can be detected only if zeros follow the end of the log.
 func (d *Dir) shorten(l *log, upTo raft.Index) error {
+	defer d.sweepInBackground() // last, or the directory's sync could wait for a deletion
 	before := len(l.segments)
 	for range l.retirable(upTo) {
-		err := d.giveUp(segmentName(l.segments[0].number))
+		err := d.giveUp(segmentName(l.segments[0].number), d.removeLater)
 		if inUse(err) {
 			break // retry at the next compaction; removing later segments would leave a gap
 		}
