@@ -94,7 +94,8 @@ func (d *Dir) trimHistory(fresh []string) {
 }
 
 // expireCorrupt removes the history files that have a corrupt header and are older than
-// History.Age. They belong to no interval, so shortenHistory would keep them forever.
+// History.Age, or dated that far ahead. They belong to no interval, so shortenHistory would keep
+// them forever.
 func (d *Dir) expireCorrupt(p *Past) {
 	age := d.opt.History.Age
 	for _, u := range p.unread {
@@ -102,7 +103,7 @@ func (d *Dir) expireCorrupt(p *Past) {
 			continue
 		}
 		path := d.file(filepath.Join(HistoryDir, u.name))
-		if written, err := d.fs.ModTime(path); err == nil && time.Since(written) > age {
+		if written, err := d.fs.ModTime(path); err == nil && time.Since(written).Abs() > age {
 			_ = d.fs.Remove(path) // retried after the next snapshot
 		}
 	}
@@ -128,7 +129,7 @@ func (d *Dir) thinHistory(p *Past, names, fresh []string) {
 		}
 		at := p.position(s.Index, tail)
 		then, _ := p.dir.fs.ModTime(d.file(name))
-		near := at-last < int64(s.Bytes) && (h.Bytes == 0 || at-last < h.Bytes/4) && (h.Age == 0 || then.Sub(written) < h.Age/intervalsPerAge)
+		near := at-last < int64(s.Bytes) && (h.Bytes == 0 || at-last < h.Bytes/4) && (h.Age == 0 || then.Sub(written).Abs() < h.Age/intervalsPerAge)
 		if near && slices.Contains(fresh, name) && p.has(s.Index) {
 			return d.fs.Remove(d.file(filepath.Join(HistoryDir, name))) == nil
 		}
@@ -157,7 +158,7 @@ func (d *Dir) shortenHistory(p *Past, names []string, more func(left int64, unti
 		if i == 0 || f.until.Index != parts[i-1].until.Index {
 			var at time.Time // zero if no snapshot supersedes this file
 			if f.until.Index > 0 {
-				at, _ = p.dir.fs.ModTime(d.file(snapshotName(f.until)))
+				at = p.writtenBy(f.until.Index)
 			}
 			if !more(bytes-removed, at) {
 				break
@@ -170,6 +171,20 @@ func (d *Dir) shortenHistory(p *Past, names []string, more func(left int64, unti
 		removed += f.size
 	}
 	return removed, failed
+}
+
+// writtenBy returns a time by which the snapshot at an index had been written, or zero if none is
+// known. A file time in the future comes from a wrong clock, so a later snapshot's takes its place.
+func (p *Past) writtenBy(index raft.Index) time.Time {
+	for _, s := range p.Snapshots {
+		if s.Index < index {
+			continue
+		}
+		if at, err := p.dir.fs.ModTime(p.dir.file(snapshotName(s))); err == nil && !at.After(time.Now()) {
+			return at
+		}
+	}
+	return time.Time{}
 }
 
 // withSpace calls the write function. Each time that fails for lack of space, withSpace

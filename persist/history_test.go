@@ -510,3 +510,38 @@ func TestHistoryReportsFailedMoves(t *testing.T) {
 		t.Errorf("got %v, want EXDEV", failures)
 	}
 }
+
+// A misdatedFS is a datedFS whose clock was a year ahead while some snapshots were written.
+type misdatedFS struct {
+	datedFS
+	from, to raft.Index
+}
+
+func (f misdatedFS) ModTime(path string) (time.Time, error) {
+	at, err := f.datedFS.ModTime(path)
+	if m, _ := parseSnapshotName(filepath.Base(path)); m.Index >= f.from && m.Index <= f.to {
+		at = at.AddDate(1, 0, 0)
+	}
+	return at, err
+}
+
+// Snapshots with a time in the future neither stop the history's expiry nor hasten it.
+func TestFutureFileTimesExpire(t *testing.T) {
+	const entriesPerHour = 20
+	for _, snapshotSize := range []int{1_000, 50_000} {
+		fs := misdatedFS{datedFS{NewMemFS(), new(raft.Index), entriesPerHour}, 10 * entriesPerHour, 11 * entriesPerHour}
+		k := newHistoryMember(t, fs, Options{History: History{Age: 12 * time.Hour}})
+		for hour := 1; hour <= 45; hour++ {
+			k.appendEntries(entriesPerHour)
+			*fs.lastIndex = k.lastIndex
+			k.snapshot(snapshotSize)
+			if hour < 20 {
+				continue
+			}
+			oldest := k.checkReadable(k.lastIndex - 1)[0].Index
+			if kept := hour - int(oldest)/entriesPerHour; kept < 12 || kept > 18 {
+				t.Fatalf("snapshots of %d bytes: after %d hours the history has %d, want 12 to 18", snapshotSize, hour, kept)
+			}
+		}
+	}
+}
