@@ -384,39 +384,45 @@ func (p *Past) IndexAt(ms int64) (uint64, error) {
 	if failed != nil {
 		return 0, failed
 	}
-	if n == 0 && !p.whole {
-		return 0, missing("history does not go back to that time%s", p.reach())
+	var last raft.Index
+	if len(starts) > 0 {
+		last = starts[max(n-1, 0)]
 	}
-	last := starts[max(n-1, 0)]
-	var lost error // a gap between the last timestamp read and the next
+	var tooEarly error
+	if n == 0 && !p.whole {
+		tooEarly = missing("history does not go back to that time%s", p.reach())
+	}
+	var gap error // between the last timestamp read and the next
 	err := p.files.Entries(last, func(e raft.Entry, _ bool) error {
 		if e.First() != last+1 {
-			lost = p.gap(last, e)
+			gap = p.gap(last, e)
 		}
 		switch clock := clockOf(e); {
 		case clock > ms:
-			return cmp.Or(lost, errEnough)
+			last = e.First() - 1
+			return errEnough
 		case clock > 0:
-			lost = nil
+			gap = nil
 		}
 		last = e.Index
 		return nil
 	})
-	if err == nil && (lost != nil || last < p.last && p.ended == 0) {
-		return p.indexAfterGap(ms)
-	}
-	return uint64(last), ignore(err, errEnough)
-}
-
-// indexAfterGap is IndexAt for a time after the log's last timestamp, if a gap follows that entry.
-// Only the snapshot that ends the gap can tell whether the missing entries precede that time.
-func (p *Past) indexAfterGap(ms int64) (uint64, error) {
-	m, err := p.At(context.Background(), uint64(p.last)) // it replays no calls
-	if err != nil {
+	if ignore(err, errEnough) != nil {
 		return 0, err
 	}
-	if m.Clock() > ms {
-		return 0, missing("that time is in a gap of this node's history, which has only the later state at index %d; try another node", p.last)
+	if err == nil && (gap != nil || last < p.last && p.ended == 0) { // a gap follows the log's last timestamp
+		last = p.last
+		gap = missing("that time is in a gap of this node's history, which has only the later state at index %d; try another node", last)
 	}
-	return uint64(p.last), nil
+	if lost := cmp.Or(tooEarly, gap); lost != nil && !p.reachedBy(last, ms) {
+		return 0, lost
+	}
+	return uint64(last), nil
+}
+
+// reachedBy reports whether the history has the state at an index, and that state is no later than ms.
+// Where entries are missing, only the snapshot that follows them can tell whether they precede that time.
+func (p *Past) reachedBy(index raft.Index, ms int64) bool {
+	m, err := p.At(context.Background(), uint64(index))
+	return err == nil && m.Clock() <= ms
 }
