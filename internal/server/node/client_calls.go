@@ -5,8 +5,9 @@ import (
 	"github.com/syncsh/syncsh/internal/server/callstats"
 )
 
-// beginCalls starts timing the calls in a burst of requests. It returns scratch, emptied, for reuse.
-func (c *clientConn) beginCalls(burst []request, scratch []callstats.Call) []callstats.Call {
+// beginCalls starts timing the calls in a burst of requests. It returns scratch, emptied, for reuse, and
+// whether earlier calls of the connection are still in flight.
+func (c *clientConn) beginCalls(burst []request, scratch []callstats.Call) (emptied []callstats.Call, overlaps bool) {
 	stats := c.node.calls
 	now := stats.Now()
 	for i := range burst {
@@ -14,11 +15,12 @@ func (c *clientConn) beginCalls(burst []request, scratch []callstats.Call) []cal
 	}
 	if len(scratch) > 0 {
 		c.out.mu.Lock() // Reply needs this lock, so the requests were decoded outside it
+		overlaps = c.open != callstats.InFlight{}
 		stats.Begin(&c.open, scratch)
 		c.out.mu.Unlock()
 	}
 	clear(scratch)
-	return scratch[:0]
+	return scratch[:0], overlaps
 }
 
 // CountRejected counts a call as failed that was rejected before it was submitted, as the HTTP

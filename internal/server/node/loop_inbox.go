@@ -90,22 +90,31 @@ type inbox struct {
 	taken  chan struct{} // closed at the next drain; nil if nobody is waiting
 	wake   signal
 
+	bursts  uint64 // number of bursts of requests so far
+	several bool   // the latest burst shows that more than one caller is active
+
 	bytesMax int // limit on the total size of the requests, and of each peer's messages
 }
 
 func newInbox(b *replica.Budget) *inbox { return &inbox{wake: newSignal(), bytesMax: b.Queue()} }
 
-// ownInputs counts one connection's inputs in the inbox. It is guarded by inbox.mu.
+// ownInputs counts one connection's inputs in the inbox. Only the goroutine that reads the connection
+// uses it.
 type ownInputs struct {
 	n      int
 	drains uint64 // inbox.drains when n was counted
+	burst  uint64 // inbox.bursts after the connection's last burst
+	// overlaps is set before a burst if earlier calls are in flight. Many callers may share a connection,
+	// as those of the HTTP API do.
+	overlaps bool
 }
 
 // count adds n to a connection's count. If the count reaches the given limit, it returns a
 // channel that is closed at the next drain; otherwise it returns nil.
 func (b *inbox) count(own *ownInputs, n, most int) (wait <-chan struct{}) {
 	if own.drains != b.drains {
-		*own = ownInputs{drains: b.drains}
+		own.n = 0
+		own.drains = b.drains
 	}
 	if own.n += n; own.n < most {
 		return nil
@@ -154,6 +163,9 @@ func (b *inbox) addPeers(burst []peerInput, bytes int, own *ownInputs) (wait <-c
 // returns a channel, the caller must stop reading until that channel is closed.
 func (b *inbox) addRequests(burst []request, own *ownInputs) (taken int, wait <-chan struct{}) {
 	b.add(func(in *inputs) {
+		b.several = own.burst != b.bursts || own.overlaps
+		b.bursts++
+		own.burst = b.bursts
 		bytes := 0
 		for taken < len(burst) && in.waiting.Takes(len(burst[taken].req.Payload), inboxRequestsMax, b.bytesMax) {
 			in.waiting.Add(len(burst[taken].req.Payload))
@@ -166,15 +178,18 @@ func (b *inbox) addRequests(burst []request, own *ownInputs) (taken int, wait <-
 	return taken, wait
 }
 
-// smallBatch is the batch size above which an fsync costs little per call.
+// smallBatch is the batch size above which an fsync or a message costs little per call.
 const smallBatch = 256
 
-// hasSmallBatch reports whether between 1 and smallBatch-1 requests are waiting, and the
-// first of them is not a query.
-func (b *inbox) hasSmallBatch() bool {
+// peek describes a batch of 1 to smallBatch-1 waiting requests: whether its first is not a query, and
+// whether several callers are active. For any other number, both results are false.
+func (b *inbox) peek() (writes, several bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return len(b.in.requests) > 0 && len(b.in.requests) < smallBatch && b.in.requests[0].req.Op != wire.OpQuery
+	if len(b.in.requests) == 0 || len(b.in.requests) >= smallBatch {
+		return false, false
+	}
+	return b.in.requests[0].req.Op != wire.OpQuery, b.several
 }
 
 // take returns the waiting inputs, and reuses the buffers of spare for the next ones.
