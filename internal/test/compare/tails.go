@@ -25,6 +25,8 @@ const (
 	logBytesPerRecord = 160
 	logCallBytes      = 250_000
 	logCallInterval   = 10 * time.Millisecond
+	// deletionTime is how long a round waits for the deletions that follow a snapshot.
+	deletionTime = 300 * time.Millisecond
 )
 
 // An event is something that a server does while it serves a steady load.
@@ -35,9 +37,10 @@ const (
 	snapshotted event = "a snapshot"
 	backedUp    event = "a backup"
 	logFilled   event = "large calls that fill log files"
+	logDeleted  event = "snapshots that delete those files"
 )
 
-var events = []event{noEvent, snapshotted, backedUp, logFilled}
+var events = []event{noEvent, snapshotted, backedUp, logFilled, logDeleted}
 
 // tails holds the latencies of one system's writes, in milliseconds.
 type tails map[event][]float64
@@ -50,7 +53,7 @@ func (t *testbed) measureTails(r *report) error {
 	}
 	results := map[system]tails{}
 	for _, s := range servers {
-		if err := errors.Join(t.fill(s), s.snapshot(t.ctx)); err != nil {
+		if err := errors.Join(t.fill(s), s.deleteLog(t.ctx)); err != nil {
 			return fmt.Errorf("%s: %w", s.system, err)
 		}
 		results[s.system] = tails{}
@@ -117,11 +120,29 @@ func (t *testbed) causeOf(e event, s *recordsServer) func(context.Context) error
 			return func(ctx context.Context) error { return node.fillLog(ctx, s.records*logBytesPerRecord) }
 		}
 		return nil
+	case logDeleted:
+		if _, ok := s.recordStore.(*syncshRecords); ok {
+			return s.deleteLog
+		}
+		return nil
 	}
 	return func(context.Context) error {
 		time.Sleep(min(t.duration, quietTime))
 		return nil
 	}
+}
+
+// deleteLog makes the server delete its log files, so that no later event is blamed for that. It takes two
+// different snapshots, because a node keeps the log since the one before the newest.
+func (s *recordsServer) deleteLog(ctx context.Context) error {
+	for range 2 {
+		if err := errors.Join(s.increment(ctx, 0), s.snapshot(ctx)); err != nil {
+			return err
+		}
+		s.updates++
+	}
+	time.Sleep(deletionTime)
+	return nil
 }
 
 // steadyLoad starts writes and reads on schedule, whether or not earlier ones have ended, for as long as
