@@ -16,6 +16,9 @@ func (m *Machine) drop(b []byte, names ...string) []byte {
 		return m.refuseFailure(b, err)
 	}
 	large := len(objects) > 1 || m.roots.outweighs(objects[0])
+	for _, o := range objects {
+		m.noteLostCounters(o)
+	}
 	m.begins(m.prog.x, m.limits.deploySteps)
 	var migrating []string
 	for _, o := range objects {

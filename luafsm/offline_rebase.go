@@ -2,6 +2,7 @@ package luafsm
 
 import (
 	"fmt"
+	"math"
 
 	"github.com/syncsh/syncsh/luafsm/state"
 	"github.com/syncsh/syncsh/raft"
@@ -16,8 +17,10 @@ const sectionGaps = "gaps"
 // sessions and an unfinished load, and adds skip to the log index and to the event and timer counters.
 //
 // The old cluster may have continued past this state, and clients may still hold numbers
-// that it issued. skip must be large enough that those numbers are never issued again.
+// that it issued. skip must be large enough that those numbers are never issued again. If a
+// built-in object's counter is ahead of the log, Rebase adds its lead to skip.
 func (m *Machine) Rebase(skip uint64) error {
+	skip += min(m.counterLead(), math.MaxUint64-skip)
 	machine := m.store.Section(sectionMachine)
 	ring, timer := readRing(machine, nil), uint64(numberOf(machine, nil, "timer"))
 	if last := max(uint64(m.index), ring.last, timer); skip > serialMax/2 || last > serialMax/2-skip {

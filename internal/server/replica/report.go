@@ -118,7 +118,7 @@ func (r *Replica) tickPolicies() {
 	if !r.IsLeader() || r.emittedTerm != r.Term() {
 		return
 	}
-	r.skipForLoad()
+	r.skipToFloor()
 	r.holdQuota() // on every tick, since the state may be growing fast
 	if r.ran/r.cfg.TickMs%observeTicks != 0 {
 		return

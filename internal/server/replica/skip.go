@@ -1,6 +1,9 @@
 package replica
 
-import "github.com/syncsh/syncsh/raft"
+import (
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/raft"
+)
 
 // A load makes the log skip indexes; see luafsm.Machine.IndexFloor. A distance between two indexes is
 // then no longer a number of calls, and skips corrects the limits that take it for one.
@@ -16,12 +19,41 @@ func (s *skips) committed(e raft.Entry) {
 	}
 }
 
-// skipForLoad advances a leader's log as far as an unfinished load requires. Only a machine version
-// that has loads asks for that, so no member that would reject the entries receives them.
-func (r *Replica) skipForLoad() {
-	if r.applied.Floor > r.emitted && !r.consistency.diverged && r.Refusal() == "" {
-		r.raft.SkipTo(r.applied.Floor)
+// skipToFloor advances a leader's log as far as an unfinished load or a drop requires. Only a machine
+// version that has loads asks for that, so no member that would reject the entries receives them.
+func (r *Replica) skipToFloor() {
+	if r.floor() > r.emitted && !r.consistency.diverged && r.Refusal() == "" {
+		r.raft.SkipTo(r.floor())
 	}
+}
+
+func (r *Replica) floor() raft.Index { return max(r.applied.Floor, r.applied.LostCounter) }
+
+// needsMargin reports whether a command commits a load of objects that issue numbers. It must directly
+// follow a skip, since any call in between could take numbers that are ahead of the log.
+func (r *Replica) needsMargin(cmd []byte) bool {
+	return r.applied.LoadMargin > 0 && commitsLoad(cmd)
+}
+
+// skipMargin appends the skip that needsMargin asks for.
+func (r *Replica) skipMargin() {
+	r.raft.SkipTo(max(r.raft.Status().LastIndex, r.floor()) + raft.Index(r.applied.LoadMargin))
+}
+
+// marginUnknown reports whether a command commits a load that this leader may not have applied yet,
+// although an earlier leader has skipped to its floor.
+func (r *Replica) marginUnknown(cmd []byte) bool {
+	replaying := r.emittedTerm != r.raft.Term() || r.applied.Index < r.skips.last
+	return replaying && r.applied.Floor == 0 && commitsLoad(cmd)
+}
+
+func commitsLoad(cmd []byte) bool {
+	cmd = command.WithoutBy(cmd)
+	if head, _, err := command.Split(cmd); err != nil || head.Kind != command.Load {
+		return false
+	}
+	c, err := command.Decode(cmd)
+	return err == nil && c.CommitsLoad()
 }
 
 // callsUnapplied returns the number of committed calls that the applier has yet to report, not

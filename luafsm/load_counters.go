@@ -1,0 +1,135 @@
+package luafsm
+
+import (
+	"slices"
+
+	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/luafsm/state"
+	"github.com/syncsh/syncsh/raft"
+)
+
+// A built-in object issues its tokens, receipts and ids from a counter that keeps up with the log index.
+// If calls take several each, the counter gets ahead. When such an object is dropped or replaced, the log
+// must pass its counters, or its successor would issue the same numbers again.
+//
+// Nothing here is state, or affects a result. It only tells a leader how far to skip.
+
+// An issuer describes a built-in object that has such counters.
+type issuer struct {
+	methods  []string // those of every release, which tell it from an application's object of the same name
+	counters []string // field names
+}
+
+var (
+	issuerOfTokens = issuer{[]string{"try_acquire", "prolong", "expire"}, []string{"last_token"}}
+	issuerOfJobs   = issuer{[]string{"reserve", "extend", "revive"}, []string{"last_id", "last_receipt"}}
+
+	issuers = map[string]issuer{
+		"barrier":   {[]string{"arrive", "expire", "forget"}, []string{"last"}},
+		"election":  {[]string{"stand", "resign", "expire"}, []string{"last_token"}},
+		"lease":     {[]string{"grant", "prolong", "attach"}, []string{"last"}},
+		"lock":      issuerOfTokens,
+		"pqueue":    issuerOfJobs,
+		"queue":     issuerOfJobs,
+		"registry":  {[]string{"register", "renew", "expire"}, []string{"last_token"}},
+		"rwlock":    issuerOfTokens,
+		"semaphore": issuerOfTokens,
+		"value":     {[]string{"swap", "set_version"}, []string{"version"}},
+	}
+)
+
+// counterLeadMax is how far a counter can get ahead of the log: 30,000 numbers a second for a year. A
+// higher value was assigned, and must not use up the log's indexes.
+const counterLeadMax = 1 << 40
+
+// lostCounters is what a machine has noted about the counters of dropped and replaced objects.
+type lostCounters struct {
+	highest raft.Index
+
+	// The unfinished load, as of the last look at its objects:
+	load   int64 // its id
+	pages  int   // how many it will have
+	whole  bool  // all had arrived
+	margin uint64
+}
+
+// LostCounters returns how far a leader must skip, so that no built-in object issues a number twice after
+// a drop or a load. The log must reach the index highest. If margin is not 0, the log must also skip that
+// many indexes directly before the unfinished load commits, since its objects issue numbers until then.
+func (m *Machine) LostCounters() (highest raft.Index, margin uint64) {
+	load := m.store.Section(sectionLoad)
+	id := numberOf(load, nil, "id")
+	if id == 0 {
+		m.lost.load = 0
+		return m.lost.highest, 0
+	}
+	if id != m.lost.load || !m.lost.whole && load.Len(nil) == m.lost.pages {
+		m.noteLoadedCounters(load)
+	}
+	return m.lost.highest, m.lost.margin
+}
+
+// noteLoadedCounters notes the counters of the objects that the unfinished load replaces. It includes
+// those of their copies, since the cluster that they come from may have issued further numbers.
+func (m *Machine) noteLoadedCounters(load *state.Table) {
+	r := codec.NewReader([]byte(textOf(load, nil, "plan")))
+	plan := command.ReadLoadPlan(&r)
+	m.lost.load = numberOf(load, nil, "id")
+	m.lost.pages = int(plan.Pages)
+	m.lost.whole = load.Len(nil) == m.lost.pages
+	m.lost.margin = 0
+	for _, planned := range plan.Objects {
+		staged := &object{class: planned.Prototype}
+		if m.countersOf(staged) == nil {
+			continue
+		}
+		m.lost.margin = plan.Margin
+		if old := m.roots.named(planned.Name); old != nil {
+			m.noteLostCounters(old)
+		}
+		if table, ok := state.TableOf(m.store.Section(sectionStaged).GetString(nil, planned.Name)); ok {
+			staged.table = table
+			m.noteLostCounters(staged)
+		}
+	}
+}
+
+// noteLostCounters notes the counters of an object that is about to go.
+func (m *Machine) noteLostCounters(o *object) {
+	if m.Version() >= command.Load.Since() { // an older member would reject the skip
+		m.lost.highest = max(m.lost.highest, m.highestCounter(o))
+	}
+}
+
+// counterLead returns how far the highest counter of any built-in object is ahead of the log.
+func (m *Machine) counterLead() uint64 {
+	highest := m.index
+	for _, name := range m.roots.names() {
+		highest = max(highest, m.highestCounter(m.roots.named(name)))
+	}
+	return uint64(highest - m.index)
+}
+
+// highestCounter returns the highest number that a built-in object has issued, and 0 for another object.
+func (m *Machine) highestCounter(o *object) (highest raft.Index) {
+	for _, field := range m.countersOf(o) {
+		if n := numberOf(o.table, nil, field); n > 0 && raft.Index(n) <= m.index+counterLeadMax {
+			highest = max(highest, raft.Index(n))
+		}
+	}
+	return highest
+}
+
+// countersOf returns the fields from which an object issues numbers, if its prototype is built in.
+func (m *Machine) countersOf(o *object) []string {
+	def := m.prog.class(o)
+	if def == nil {
+		return nil
+	}
+	builtIn := issuers[def.name]
+	if slices.ContainsFunc(builtIn.methods, func(name string) bool { return def.methods[name] == nil }) {
+		return nil
+	}
+	return builtIn.counters
+}
