@@ -198,7 +198,7 @@ func TestSameSeedSameRun(t *testing.T) {
 }
 
 // TestDocs runs the examples in docs/TESTING.md, and checks that the document covers the whole test
-// API.
+// API. make doctest and CI use the default seeds, as a reader does.
 func TestDocs(t *testing.T) {
 	b, err := os.ReadFile("../../../docs/TESTING.md")
 	if err != nil {
@@ -219,7 +219,7 @@ func TestDocs(t *testing.T) {
 			t.Fatal(err)
 		}
 		all += block[1]
-		if r, text := defaultConfig(effort.Pick[uint64](1, 2, 4)).run(t, load(t, path)); !r.Passed {
+		if r, text := defaultConfig(effort.Pick[uint64](1, SeedsDefault, SeedsDefault)).run(t, load(t, path)); !r.Passed {
 			t.Errorf("%s\n%s", text, block[1])
 		}
 	}
