@@ -91,6 +91,9 @@
 // calls omits the first 2 s, in which no call is late yet. The Go client gives the slow method a lane of its
 // own. Plain HTTP sends one call per request and never retries, and Python uses asyncio.
 //
+// A row whose load turns out to be more than 15 % off is repeated. After four attempts it is no result, and
+// the run fails.
+//
 // The generator shares the node's cores. If it can't keep its schedule, make the method slower with
 // FLAGS='-loops 2000000'.
 package main

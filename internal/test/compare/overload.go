@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -29,7 +30,11 @@ const (
 	acknowledgedMin = 0.8  // of the capacity
 	unknownMax      = 0.02 // of the slow calls
 	cheapMin        = 0.99 // of the cheap calls succeed
-	offeredMin      = 0.95 // of the intended load; otherwise the generator is too slow for a verdict
+
+	// A point is a result only if it has offered its load:
+	startedMin   = 0.95 // of the scheduled calls; otherwise the generator is too slow
+	loadErrorMax = 0.15 // of the intended load; otherwise the capacity has changed meanwhile
+	attemptsMax  = 4    // to get a result
 )
 
 // A point is the result of one client at one load.
@@ -49,7 +54,7 @@ type point struct {
 // during which no call is late yet, and the time after the last call has started.
 func newPoint(client string, load, capacity float64, o offer, got outcomes) point {
 	p := point{client: client, load: load, capacity: capacity}
-	p.keptUp = float64(len(got.Slow)) >= offeredMin*o.SlowRate*o.Seconds
+	p.keptUp = float64(len(got.Slow)) >= startedMin*o.SlowRate*o.Seconds
 	steady := count(got.Slow, func(c outcome) bool { return c.acknowledged() && c.Ended >= o.Timeout && c.Ended < o.Seconds })
 	p.offered = float64(len(got.Slow)) / o.Seconds / p.capacity
 	p.acknowledged = float64(steady) / (o.Seconds - o.Timeout) / p.capacity
@@ -74,14 +79,25 @@ func share(calls []outcome, matches func(outcome) bool) float64 {
 	return float64(count(calls, matches)) / float64(len(calls))
 }
 
-// misses returns the requirements that p doesn't meet.
+// isResult reports whether the intended load was offered.
+func (p point) isResult() bool {
+	return p.keptUp && math.Abs(p.offered/p.load-1) <= loadErrorMax
+}
+
+// misses returns the requirements that p doesn't meet, or why it is no result.
 func (p point) misses() (errs []error) {
+	if !p.isResult() {
+		cause := "the capacity changed meanwhile; use an idle host"
+		if !p.keptUp {
+			cause = "the generator fell behind; raise -loops"
+		}
+		return []error{fmt.Errorf("%s at %g times the capacity: no result: offered %.1f times, because %s", p.client, p.load, p.offered, cause)}
+	}
 	require := func(met bool, format string, args ...any) {
 		if !met && p.load >= overloadMin {
 			errs = append(errs, fmt.Errorf("%s at %g times the capacity: %s", p.client, p.load, fmt.Sprintf(format, args...)))
 		}
 	}
-	require(p.keptUp, "the generator offered only %.1f times; raise -loops", p.offered)
 	require(p.acknowledged >= acknowledgedMin, "%.2f of the capacity was acknowledged, required %g", p.acknowledged, acknowledgedMin)
 	require(p.unknown < unknownMax, "%s of the outcomes are unknown, required under %s", percent(p.unknown), percent(unknownMax))
 	require(p.cheap >= cheapMin, "%s of the cheap calls succeeded, required %s", percent(p.cheap), percent(cheapMin))
@@ -132,7 +148,7 @@ func (t *testbed) runOverload() error {
 			if !t.rows.MatchString(fmt.Sprint(load)) {
 				continue
 			}
-			p, err := b.measure(c.name, load, generate)
+			p, err := firstResult(func() (point, error) { return b.measure(c.name, load, generate) })
 			if err != nil {
 				return fmt.Errorf("%s at %g times the capacity: %w", c.name, load, err)
 			}
@@ -145,6 +161,18 @@ func (t *testbed) runOverload() error {
 	}
 	fmt.Print(r.markdown())
 	return errors.Join(r.write(), errors.Join(slices.Concat(each(r.points, point.misses)...)...))
+}
+
+// firstResult repeats a measurement until it has offered its load. One that misses a requirement is
+// not repeated.
+func firstResult(measure func() (point, error)) (point, error) {
+	for attempt := 1; ; attempt++ {
+		p, err := measure()
+		if err != nil || p.isResult() || attempt == attemptsMax {
+			return p, err
+		}
+		log.Printf("%s offered %.1f times the capacity instead of %g; repeating it", p.client, p.offered, p.load)
+	}
 }
 
 // measure offers one load, and checks that the callers were told the truth. The host's speed drifts,
@@ -177,10 +205,24 @@ func (b *overloadBench) callsRun() (int64, error) {
 	return integer([]any{value}, err)
 }
 
-// measureCapacity sets b.capacity to the slow method's calls per second, with enough in flight to
-// keep the node busy.
+// measureCapacity sets b.capacity to the median of several samples. A single stall would otherwise
+// lower it, and with it the load of the next point.
 func (b *overloadBench) measureCapacity() error {
-	const callers, length = 8, 1500 * time.Millisecond
+	samples := make([]float64, 5)
+	for i := range samples {
+		var err error
+		if samples[i], err = b.sampleCapacity(); err != nil {
+			return err
+		}
+	}
+	slices.Sort(samples)
+	b.capacity = samples[len(samples)/2]
+	return nil
+}
+
+// sampleCapacity returns the slow method's calls per second, with enough in flight to keep the node busy.
+func (b *overloadBench) sampleCapacity() (float64, error) {
+	const callers, length = 8, 500 * time.Millisecond
 	ctx, fail := context.WithCancelCause(b.ctx)
 	defer fail(nil)
 	var calls atomic.Int64
@@ -197,6 +239,5 @@ func (b *overloadBench) measureCapacity() error {
 		})
 	}
 	all.Wait()
-	b.capacity = float64(calls.Load()) / time.Since(start).Seconds()
-	return context.Cause(ctx)
+	return float64(calls.Load()) / time.Since(start).Seconds(), context.Cause(ctx)
 }

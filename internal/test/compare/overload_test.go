@@ -28,7 +28,7 @@ func TestOverloadRequirements(t *testing.T) {
 		{load: 3, early: 60, steady: 40, refused: 200, want: "0.50 of the capacity"},
 		{load: 3, early: 20, steady: 80, refused: 194, unknown: 6, want: "2 % of the outcomes"},
 		{load: 3, early: 20, steady: 80, refused: 200, cheapLost: 2, want: "of the cheap calls"},
-		{load: 3, early: 20, steady: 80, refused: 100, want: "offered only 2.0"},
+		{load: 3, early: 20, steady: 80, refused: 100, want: "offered 2.0 times, because the generator"},
 		{load: 0.5, early: 10, steady: 40},
 	} {
 		got := outcomes{Cheap: append(calls(100-c.cheapLost, 1, yes), calls(c.cheapLost, 1, no)...)}
@@ -38,6 +38,32 @@ func TestOverloadRequirements(t *testing.T) {
 		misses := newPoint("Go", c.load, 10, offer{SlowRate: 10 * c.load, Seconds: 10, Timeout: 2}, got).misses()
 		if len(misses) != min(len(c.want), 1) || !strings.Contains(fmt.Sprint(misses), c.want) {
 			t.Errorf("%+v: %v", c, misses)
+		}
+	}
+}
+
+// The generator keeps its schedule, but that came from a wrong capacity. Such a point is repeated, and
+// if that doesn't help, it fails the run and shows no figures.
+func TestWrongLoadIsNoResult(t *testing.T) {
+	for _, c := range []struct {
+		offered []float64 // in each attempt
+		result  bool
+	}{
+		{[]float64{2.9}, true},
+		{[]float64{1.4, 4.2, 3.1}, true},
+		{[]float64{1.4, 1.8, 1.4, 1.8}, false},
+	} {
+		attempts := 0
+		p, err := firstResult(func() (point, error) {
+			attempts++
+			return point{client: "Go", load: 3, keptUp: true, offered: c.offered[attempts-1], acknowledged: 1.17, cheap: 1, cheapP99: 1}, nil
+		})
+		if err != nil || attempts != len(c.offered) || (p.misses() == nil) != c.result {
+			t.Errorf("%+v: got %d attempts, the error %v and the misses %v", c, attempts, err, p.misses())
+		}
+		r := overloadReport{points: []point{p}}
+		if table := r.markdown(); strings.Contains(table, "1.17") != c.result {
+			t.Errorf("%+v: got the table\n%s", c, table)
 		}
 	}
 }

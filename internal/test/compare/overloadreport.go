@@ -38,6 +38,9 @@ func (r *overloadReport) markdown() string {
 			if len(p.misses()) > 0 {
 				name = "**" + name + "**"
 			}
+			if !p.isResult() {
+				return []string{name, fmt.Sprintf("no result at %g", p.load), "", "", "", "", ""}
+			}
 			return []string{name, fmt.Sprintf("%.1f", p.offered), fmt.Sprintf("%.2f", p.acknowledged),
 				percent(p.refused), percent(p.unknown), percent(p.cheap), number(1e3 * p.cheapP99)}
 		}))
@@ -73,7 +76,7 @@ func (r *overloadReport) chart() string {
 	for i, client := range slices.Compact(each(r.points, func(p point) string { return p.client })) {
 		var points []string
 		for _, p := range r.points {
-			if p.client == client {
+			if p.client == client && p.isResult() {
 				points = append(points, at(p.offered, p.acknowledged))
 			}
 		}
