@@ -302,18 +302,13 @@ func TestTablesOfTailsAndObjects(t *testing.T) {
 func TestHeadlinesNameTheLosses(t *testing.T) {
 	r := &report{
 		options: options{accounts: 100},
-		tails:   map[system]tails{syncsh1: {noEvent: {5, 3}, backedUp: {9}, logFilled: {7}}, redis1: {noEvent: {1}, snapshotted: {20}}},
-		objects: []objectCost{{ours: 12, theirs: 4}, {ours: 18, theirs: 2}},
-		orders:  []ordersResult{{rate: 30, cpu: 402, resident: 5}, {version: "Tarantool 2.6.0", rate: 20, cpu: 398, resident: 2}},
+		records: map[*dataset]map[system]recordsResult{
+			datasets[0]:               {syncsh1: {atRest: 200}, redis1: {atRest: 100}},
+			datasets[len(datasets)-1]: {syncsh1: {atRest: 410}, redis1: {atRest: 100}},
+		},
 	}
-	for _, want := range []string{
-		"3.0 to 9.0 times",
-		"Compared with Tarantool 2.6.0",
-		"has 1.5 times the rate, and needs the same CPU time and 2.5 times the memory",
-		"slowest write takes 9.0 ms, and that of Redis 20 ms",
-	} {
-		if !strings.Contains(r.headlines(), want) {
-			t.Errorf("no %q in\n%s", want, r.headlines())
-		}
+	const want = "flat records take 2.0 times the memory that Redis needs, and nested ones 4.1 times"
+	if !strings.Contains(r.headlines(), want) {
+		t.Errorf("no %q in\n%s", want, r.headlines())
 	}
 }

@@ -201,17 +201,6 @@ func (s *redisRecords) backup(ctx context.Context) error {
 	return s.inBackground(ctx, s.c.B().Bgsave().Build())
 }
 
-// worst returns the event during which the slowest write happened.
-func (t tails) worst() event {
-	worst := noEvent
-	for _, e := range events {
-		if len(t[e]) > 0 && slices.Max(t[e]) > slices.Max(t[worst]) {
-			worst = e
-		}
-	}
-	return worst
-}
-
 func p99(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)*99/100] }
 
 func (r *report) writeTails(b *strings.Builder) {

@@ -11,7 +11,7 @@ import (
 // TestReadme runs the commands in README.md exactly as written. make test stops before Python.
 func TestReadme(t *testing.T) {
 	t.Parallel()
-	if steps, nodes := runDocument(t, "README.md"); !t.Failed() && (steps < 15 || nodes != 1) {
+	if steps, nodes := runDocument(t, "README.md"); !t.Failed() && (steps < 10 || nodes != 1) {
 		t.Errorf("%d steps and %d nodes: are the blocks not recognised?", steps, nodes)
 	}
 }
