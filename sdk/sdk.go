@@ -3,6 +3,22 @@
 //
 // The directories python and typescript are laid out like the packages. Building a package fills
 // in its version and the classes of the built-in objects.
+//
+// # The dispatcher
+//
+// The Python and TypeScript clients speak HTTP, where a request per call would be slow. So their
+// dispatcher (dispatcher.py and dispatcher.ts) keeps one batch in flight, and gathers the calls
+// made meanwhile into the next. A batch travels on a lane, which has a connection and a session,
+// and retries it there until its deadline.
+//
+// A batch that takes more than 50 ms is left to its lane, and later calls continue on another. Only
+// calls that must follow one of the stalled calls wait, so a blocked object does not block the
+// rest. An object whose last batch was slow gets the next one to itself, since a node runs a batch
+// in order. Lines name their users, so one batch serves them all.
+//
+// A call that is in flight at its deadline has an unknown outcome. So the dispatcher holds back
+// what the link can't carry in about a second, and fails a call unsent once too little time is left
+// (pace.py, pace.ts).
 package sdk
 
 import "embed"

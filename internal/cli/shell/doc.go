@@ -14,6 +14,11 @@
 // cluster, and local methods run in the client. Assigning to state is an error that
 // suggests a method to call instead.
 //
+// Client code gets real tables. A lazy proxy would break code that sorts, changes or keeps what it
+// fetched. The compiler records where t[k] is only indexed, measured or passed on
+// (internal/lua/luacode/use.go), and only there does the shell substitute an unread path
+// (fields.go). So local rows = inv.rows copies the whole table.
+//
 // # Requirements
 //
 // Session methods may be called from any goroutine but, unless documented otherwise, not

@@ -2,7 +2,7 @@
 // gopher-lua's bytecode.
 //
 // gopher-lua's own compiler miscompiles valid programs. It does so identically on every
-// node, so no digest would reveal it: see docs/internals/ARCHITECTURE.md.
+// node, so no digest would reveal it: see the comment of package luafsm.
 //
 // # Guarantees
 //

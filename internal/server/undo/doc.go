@@ -9,5 +9,9 @@
 // it changes exactly the state that it was computed from, or nothing. Later calls that would have
 // gone differently are reported as Findings, some of which forbid a Plan.
 //
+// Since a Plan is a chunk, the repair is atomic. Writing in guarded pieces would expose
+// half-repaired objects, and adding a correction to a busy number is wrong as soon as a call has
+// reset that number.
+//
 // Start with replay.go. internal/cli/undo follows a running cluster, and sends the chunk.
 package undo

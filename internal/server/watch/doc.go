@@ -11,6 +11,35 @@
 //
 // The package has no connections and no encodings for clients: package node serves the
 // native protocol, and package web serves HTTP. It reaches its node only through [Host].
+//
+// # Watches, mirrors and live queries
+//
+// The applier encodes a call's watched changes once for all subscribers (luafsm/read_watch.go). A
+// watch begins as a query, which gives it a position in the log: earlier changes are in its initial
+// value, and later ones arrive as updates.
+//
+// A mirror is a watch whose client applies the changes to a copy. Its promises rest on progress
+// reports (progress.go). For a heartbeat, the node makes one linearizable read for all its watches,
+// and then tells each client that it has everything up to that index. That bounds the copy's age.
+// To read its own write, a client requests a report for the write's index.
+//
+// A live query is a mirror of a query's result. The query runs on a view that records the key
+// ranges it reads (luafsm/state/reads.go), and commits list the keys they write. One goroutine
+// (live.go) repeatedly takes a step from the applier: the writes since the last step and, if a
+// query has to run, a version. It matches the writes against an interval tree of the reads, and
+// reruns the queries that were hit (luafsm/live.go). A query registers its reads before the next
+// step is matched, so every write is either in the version that it ran on or matched later. A
+// progress report waits for a pending rerun, which is all that the mirror's promises need.
+//
+// Subscribers with the same query share one run, until it calls caller(); then each user gets their
+// own. Code that reads state for a query must record the read, and TestEveryReadIsRecorded fails
+// for a new path that doesn't. Live queries take turns between users in a queue of their own
+// (luafsm/live_queue.go), since one run may serve many connections.
+//
+// A client's mirrors and live queries share one connection (client/shared.go; over HTTP,
+// internal/server/web/shared.go). Each is opened by a request of its own, so the others are not
+// disturbed. A gateway and "syncsh web" put all their clients' subscriptions on that connection,
+// with a bounded backlog for each (internal/server/web/relay.go).
 package watch
 
 import (

@@ -11,4 +11,22 @@
 // carries many streams on one connection, and visitors.go keeps a proxy's visitors apart. On a
 // node, streams bypass the client and read the node's watches directly, which saves a
 // connection per stream. Elsewhere relay.go feeds them.
+//
+// On a shared stream, the subscriptions take turns to write, and queue nothing outside the node's
+// budget.
+//
+// # The life of a request
+//
+//	POST /v1/call/counter/inc   the node hands the connection to this package
+//	  -> server.go              checks host and origin, authenticates, routes
+//	  -> call.go                looks the method up in a cached description, turns JSON into a command or query
+//	  -> account.go             sends it through the user's in-process client.Client, in the method's lane
+//
+// Each login caches the names of the objects that it sees. It shares their methods and the parsed
+// scripts with all logins that see the same scripts (describe_cache.go, describe_code.go).
+//
+// A session is the unit of order and of the leader's fair shares, and one unanswered call stops it
+// after 1,024 more. So each method that has calls in flight gets a lane with its own session. A Go
+// client doesn't do so by itself, because it promises that a call which timed out can't run after a
+// later one.
 package web
