@@ -22,7 +22,6 @@ func (m *Machine) drop(b []byte, names ...string) []byte {
 	m.begins(m.prog.x, m.limits.deploySteps)
 	var migrating []string
 	for _, o := range objects {
-		m.dropTimers(o.name)
 		if o.migrating {
 			m.putMigration(o.name, nil)
 			migrating = append(migrating, o.name)
@@ -30,7 +29,6 @@ func (m *Machine) drop(b []byte, names ...string) []byte {
 		sure(m.store.Root().SetString(o.name, lua.LNil), m.store.Section(sectionMeta).SetString(o.name, lua.LNil))
 	}
 	if len(migrating) > 0 {
-		m.unpark(m.prog, m.roots)
 		m.wakeMigrations()
 	}
 	next := m.code
@@ -53,6 +51,10 @@ func (m *Machine) drop(b []byte, names ...string) []byte {
 	}
 	if err != nil {
 		return m.refuseFailure(b, err)
+	}
+	m.finishTimers(m.listedTimers(sectionTimerOwners, names...), m.discardTimer)
+	if len(migrating) > 0 {
+		m.unpark()
 	}
 	m.code = next
 	for _, name := range names {

@@ -277,10 +277,10 @@ func (m *Machine) migrateTick() bool {
 	if !m.limits.has(quirkStepsFirst) {
 		sure(machine.SetString(keySteppedTimer, lua.LString(timeKey(m.clock, numberOf(machine, nil, "timer")))))
 	}
-	if running.Count(nil) == 0 && m.limits.has(quirkNoWaits) {
-		m.unpark(m.prog, m.roots)
-	}
 	m.commit()
+	if running.Count(nil) == 0 && m.limits.has(quirkNoWaits) {
+		m.unpark()
+	}
 	return true
 }
 
@@ -340,7 +340,6 @@ func (m *Machine) migrateStep(key lua.LValue) (over bool) {
 	if over = err == nil && next.cursor == ""; over {
 		m.putMigration(o.name, nil)
 		m.keepGivenUp(o.name, next.givenUp)
-		m.wakeTimers(o.name)
 	} else {
 		m.putMigration(o.name, &next)
 	}
@@ -349,6 +348,7 @@ func (m *Machine) migrateStep(key lua.LValue) (over bool) {
 		m.awaitRoom()
 	}
 	if over {
+		m.wakeTimers(o.name)
 		m.ownRoots().put(o.withMigrating(false))
 		m.announce(o.name)
 	}

@@ -161,17 +161,23 @@ func (m *Machine) commitLoad(names []string) (report []string, err error) {
 	if err := m.checkLoad(plan); err != nil {
 		return nil, err
 	}
+	ceiling := m.ceiling()
+	loaded, swap, err := m.unstage(plan)
+	if err != nil {
+		return nil, err
+	}
 	before := m.roots
 	m.roots = before.clone()
 	m.begins(m.prog.x, m.limits.deploySteps)
-	m.store.Fresh = nil // timers have their own limit, and are not charged
-	if err = m.adoptStaged(plan); err == nil {
-		report, err = m.migrateLoaded(names)
-	}
-	if err == nil {
-		err = m.tryCommit()
+	m.current.ceiling = ceiling // from before the timers were swapped
+	m.store.Fresh = nil         // a load is not charged for its tables
+	wereMigrating := m.adoptObjects(plan, loaded, swap)
+	if report, err = m.migrateLoaded(names); err == nil {
+		err = m.commitAndRearm(m.listedTimers(sectionTimerWaits, wereMigrating...), m.swapChanges(swap))
 	}
 	if err != nil {
+		m.rollback()
+		m.swapBack(swap)
 		m.roots, m.prog.x.roots = before, before
 		return nil, err
 	}
@@ -181,33 +187,46 @@ func (m *Machine) commitLoad(names []string) (report []string, err error) {
 	return report, nil
 }
 
-// adoptStaged moves the staged objects and timers into place, and ends the load.
-func (m *Machine) adoptStaged(plan command.LoadPlan) error {
+// unstage returns the staged objects, and replaces their timers with the staged ones. After an error
+// nothing has changed.
+func (m *Machine) unstage(plan command.LoadPlan) (loaded map[string]*object, swap timerSwap, err error) {
 	staged := m.store.Section(sectionStaged)
-	loaded := map[string]*object{}
+	loaded = map[string]*object{}
 	for _, planned := range plan.Objects {
 		table, ok := state.TableOf(staged.GetString(nil, planned.Name))
 		if !ok {
-			return errMalformedLoad
+			return nil, swap, errMalformedLoad
 		}
 		o := m.loadedObject(planned)
 		o.table, o.inherited = table, int64(plan.Timer)
-		m.dropTimers(o.name)
-		if m.Migrating(o.name) { // the migration ends with the state that it was converting
-			m.putMigration(o.name, nil)
-			m.wakeTimers(o.name)
-			m.wakeMigrations()
-		}
-		sure(m.writeMeta(o), m.store.Root().SetString(o.name, table))
-		m.roots.put(o)
 		loaded[o.name] = o
 	}
 	timers, ok := state.TableOf(staged.GetString(nil, keyStagedTimers))
 	if !ok || int64(timers.Len(nil)) != plan.Timers.Pending+plan.Timers.Failed {
-		return errMalformedLoad
+		return nil, swap, errMalformedLoad
+	}
+	swap, err = m.swapTimers(timers, loaded, plan)
+	return loaded, swap, err
+}
+
+// adoptObjects moves the objects into place and ends the load, within a transaction. It returns the
+// names of those whose migration has ended, along with the state that it was converting.
+func (m *Machine) adoptObjects(plan command.LoadPlan, loaded map[string]*object, swap timerSwap) (wereMigrating []string) {
+	for _, name := range plan.Names() {
+		if m.Migrating(name) {
+			m.putMigration(name, nil)
+			m.wakeMigrations()
+			wereMigrating = append(wereMigrating, name)
+		}
+		o := loaded[name]
+		sure(m.writeMeta(o), m.store.Root().SetString(name, o.table))
+		m.roots.put(o)
 	}
 	m.clearLoad()
-	return m.adoptTimers(timers, loaded, int64(plan.Timer))
+	machine := m.store.Section(sectionMachine)
+	inherited := max(int64(plan.Timer), numberOf(machine, nil, keyInherited))
+	sure(machine.SetString("timer", lua.LNumber(swap.lastID)), machine.SetString(keyInherited, lua.LNumber(inherited)))
+	return wereMigrating
 }
 
 // migrateLoaded brings the loaded objects up to the versions of their scripts.

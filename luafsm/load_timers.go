@@ -2,6 +2,7 @@ package luafsm
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/luafsm/state"
@@ -41,48 +42,83 @@ func noteAlias(store *state.Store, t *state.Table, id lua.LValue) {
 	}
 }
 
-// adoptTimers sets a backup's timers under new ids, which keep their order. counter is the backup's.
-func (m *Machine) adoptTimers(list *state.Table, owners map[string]*object, counter int64) error {
-	machine := m.store.Section(sectionMachine)
-	id := max(counter, numberOf(machine, nil, "timer"))
-	for i := range list.Len(nil) {
-		staged, ok := state.TableOf(list.GetIndex(nil, i+1))
-		if !ok {
-			return errMalformedLoad
-		}
-		o := owners[textOf(staged, nil, "object")]
-		if o == nil {
-			return errMalformedLoad
-		}
-		id++
-		m.adoptTimer(o, id, staged)
-	}
-	sure(machine.SetString("timer", lua.LNumber(id)),
-		machine.SetString(keyInherited, lua.LNumber(max(counter, numberOf(machine, nil, keyInherited)))))
-	return nil
+// A timerSwap records how a load has replaced timers. It takes far less memory than an undo log.
+type timerSwap struct {
+	removed      []placedTimer
+	added        []int64
+	lastID       int64 // the new value for the cluster's counter
+	lostDiscount int64 // by the records that count against the quota
 }
 
-func (m *Machine) adoptTimer(o *object, id int64, staged *state.Table) {
+// swapTimers replaces the timers of a plan's objects with a backup's, in transactions of its own. Those get
+// new ids, which keep their order. After an error nothing has changed.
+func (m *Machine) swapTimers(list *state.Table, owners map[string]*object, plan command.LoadPlan) (swap timerSwap, err error) {
+	records := make([]*state.Table, list.Len(nil))
+	for i := range records {
+		staged, ok := state.TableOf(list.GetIndex(nil, i+1))
+		if !ok || owners[textOf(staged, nil, "object")] == nil {
+			return swap, errMalformedLoad
+		}
+		records[i] = staged
+	}
+	old := m.listedTimers(sectionTimerOwners, plan.Names()...)
+	if m.current.dry && len(old)+len(records) > batchTimers { // see finishTimers
+		return swap, &failure{command.CodeBudget, "too many timers for a dry run of a load's last step; use 'syncsh load --dry-run'"}
+	}
+	swap.removed = make([]placedTimer, 0, len(old))
+	inBatches(m, old, func(id int64) {
+		if t := m.takeTimer(id); t.record != nil {
+			swap.removed = append(swap.removed, t)
+			swap.lostDiscount += t.countedDiscount()
+		}
+	})
+	swap.lastID = max(int64(plan.Timer), m.NewestTimer())
+	inBatches(m, records, func(staged *state.Table) {
+		swap.lastID++
+		t := m.adoptTimer(owners[textOf(staged, nil, "object")], swap.lastID, staged)
+		swap.added = append(swap.added, t.id)
+		swap.lostDiscount -= t.countedDiscount()
+	})
+	return swap, nil
+}
+
+// swapBack reverts swapTimers.
+func (m *Machine) swapBack(swap timerSwap) {
+	inBatches(m, swap.added, m.discardTimer)
+	inBatches(m, swap.removed, m.placeTimer)
+}
+
+// swapChanges describes a swap to the quota. A migrate may have cancelled timers since.
+func (m *Machine) swapChanges(swap timerSwap) batchedChanges {
+	timers := m.store.Section(sectionTimers)
+	pending := func(id int64) bool { return timers.Get(nil, lua.LNumber(id)) != lua.LNil }
+	return batchedChanges{lostDiscount: swap.lostDiscount, setsTimer: slices.ContainsFunc(swap.added, pending)}
+}
+
+// countedDiscount returns the record's discount, if it counts against the quota.
+func (t placedTimer) countedDiscount() int64 {
+	if t.section == sectionFailed {
+		return 0
+	}
+	return t.record.Discount()
+}
+
+func (m *Machine) adoptTimer(o *object, id int64, staged *state.Table) placedTimer {
 	t := m.store.NewTable(0, 5)
 	sure(t.SetString("alias", lua.LNumber(numberOf(staged, nil, "alias"))),
 		t.SetString("args", lua.LString(textOf(staged, nil, "args"))),
 		t.SetString("born", lua.LNumber(o.born)),
 		t.SetString("method", lua.LString(textOf(staged, nil, "method"))),
 		t.SetString("object", lua.LString(o.name)))
-	due := numberOf(staged, nil, "due")
-	if staged.GetString(nil, "failed") == lua.LNil {
-		key, timers := timeKey(due, id), m.store.Section(sectionTimers)
-		sure(timers.SetString(key, t), timers.Set(lua.LNumber(id), lua.LString(key)))
-	} else {
-		sure(t.SetString("due", lua.LNumber(due)),
+	placed := placedTimer{id, numberOf(staged, nil, "due"), sectionTimers, t}
+	if staged.GetString(nil, "failed") != lua.LNil {
+		placed.section = sectionFailed
+		sure(t.SetString("due", lua.LNumber(placed.due)),
 			t.SetString("error", lua.LString(clipError(textOf(staged, nil, "error")))),
-			t.SetString("failed", lua.LNumber(numberOf(staged, nil, "failed"))),
-			m.store.Section(sectionFailed).Set(lua.LNumber(id), t))
-		noteFailed(m.store, m.limits, id, t, true)
-		m.noExcess = false
+			t.SetString("failed", lua.LNumber(numberOf(staged, nil, "failed"))))
 	}
-	noteOwner(m.store, m.limits, o.name, id, lua.LTrue)
-	noteAlias(m.store, t, lua.LNumber(id))
+	m.placeTimer(placed)
+	return placed
 }
 
 func (m *Machine) timerCounts() command.TimerCounts {

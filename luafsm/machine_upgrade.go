@@ -66,20 +66,20 @@ func (m *Machine) upgrade(b []byte, to int) []byte {
 	unindexed := m.limits.has(quirkOwnSessionsEvicted)
 	fewFailed := m.limits.has(quirkFewFailedTimers)
 	*m.limits, m.code, p.x.limits = readLimits(m.store), next, m.limits
-	if unlisted {
-		m.listOwners()
-	}
 	if unindexed && !m.limits.has(quirkOwnSessionsEvicted) {
 		m.indexOwners()
 	}
 	if fewFailed && !m.limits.has(quirkFewFailedTimers) {
 		m.indexFailed()
 	}
-	if noWaits && !m.limits.has(quirkNoWaits) {
-		m.unpark(p, m.roots) // timers that a migration blocks will be parked again, this time with their blocker
-	}
 	m.commit()
 	m.install(p)
+	if unlisted {
+		m.listOwners()
+	}
+	if noWaits && !m.limits.has(quirkNoWaits) {
+		m.unpark() // timers that a migration blocks will be parked again, this time with their blocker
+	}
 	if !m.current.dry { // a recount can neither fail nor be rolled back
 		m.recount()
 	}

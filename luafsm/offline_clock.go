@@ -31,12 +31,12 @@ func (m *Machine) ResetClock(toMs int64, times map[string][]string) {
 			moveTimes(o.table, strings.Split(path, "."), byMs, moved[name])
 		}
 	}
-	m.moveTimers(byMs, moved)
 	m.clock = toMs
 	machine := m.store.Section(sectionMachine)
 	sure(machine.SetString("clock", lua.LNumber(toMs)), machine.SetString(keySteppedTimer, lua.LNil))
 	moveClock(machine, keyRoomSince, byMs)
 	m.commit()
+	m.moveTimers(byMs, moved)
 }
 
 // moveTimes shifts the times at a path below t. It records their old and new values in the
@@ -78,45 +78,19 @@ func moveClock(t *state.Table, field string, byMs int64) {
 
 // moveTimers shifts the due time of every timer, including failed and parked ones.
 func (m *Machine) moveTimers(byMs int64, moved map[string]map[float64]float64) {
-	type timer struct {
-		due, id int64
-		value   lua.LValue
-	}
-	var all []timer
-	timers := m.store.Section(sectionTimers)
-	timers.Each(nil, func(k, v lua.LValue) bool {
-		key, _ := k.(lua.LString)
-		if due, id, ok := readTimeKey(string(key)); ok {
-			all = append(all, timer{due, id, v})
+	inBatches(m, m.timerIDs(sectionTimers, sectionParked, sectionFailed), func(id int64) {
+		t := m.takeTimer(id)
+		if t.record == nil { // in a malformed dump
+			return
 		}
-		return true
+		t.due = max(t.due+byMs, 0)
+		moveClock(t.record, "due", byMs)
+		moveClock(t.record, "failed", byMs)
+		if set := timerSet(t.record); len(moved[set.Object]) > 0 {
+			sure(t.record.SetString("args", lua.LString(replaceNumbers(set.Args, moved[set.Object]))))
+		}
+		m.placeTimer(t)
 	})
-	for _, t := range all {
-		key := timeKey(max(t.due+byMs, 0), t.id)
-		sure(timers.SetString(timeKey(t.due, t.id), lua.LNil), timers.SetString(key, t.value), timers.Set(lua.LNumber(t.id), lua.LString(key)))
-	}
-	for _, section := range []string{sectionTimers, sectionParked, sectionFailed} {
-		eachTimer(m.store.Section(section), nil, func(id int64, t *state.Table) bool {
-			moveClock(t, "due", byMs)
-			moveClock(t, "failed", byMs)
-			if set := timerSet(t); len(moved[set.Object]) > 0 {
-				m.replaceArgs(id, t, section, replaceNumbers(set.Args, moved[set.Object]))
-			}
-			return true
-		})
-	}
-}
-
-// replaceArgs sets a timer's arguments. A failed timer's weight depends on their length.
-func (m *Machine) replaceArgs(id int64, t *state.Table, section string, args []byte) {
-	if section != sectionFailed {
-		sure(t.SetString("args", lua.LString(args)))
-		return
-	}
-	noteFailed(m.store, m.limits, id, t, false)
-	sure(t.SetString("args", lua.LString(args)))
-	noteFailed(m.store, m.limits, id, t, true)
-	m.noExcess = false
 }
 
 // replaceNumbers replaces each number in an encoded array that is a key of the given map

@@ -58,7 +58,7 @@ func (m *Machine) Usage() Usage {
 	}
 }
 
-func (m *Machine) used() int64 { return m.sizeOf(countedSections...) }
+func (m *Machine) used() int64 { return m.sizeOf(countedSections...) + m.current.batched.growth }
 
 // quota returns the quota in effect, or 0 if there is none.
 func (l *limits) quota() int64 { return cmp.Or(l.stateBytes, l.defaultQuota) }
@@ -157,7 +157,7 @@ func (m *Machine) ceiling() int64 {
 // admit enforces the quota; it is the store's Admit hook.
 func (m *Machine) admit() error {
 	ceiling := m.current.ceiling
-	if ceiling == 0 || m.store.Size() <= ceiling || m.used() <= ceiling {
+	if ceiling == 0 || m.store.Size()+m.current.batched.growth <= ceiling || m.used() <= ceiling {
 		return nil
 	}
 	switch used := m.used(); {

@@ -32,7 +32,7 @@ func (m *Machine) mayExcuse(used, ceiling int64) bool {
 	if used > m.overdraftLimit()+m.excusedMax() {
 		return false
 	}
-	lost := m.store.LostDiscount(countedSections)
+	lost := m.store.LostDiscount(countedSections) + m.current.batched.lostDiscount
 	if m.current.timer != nil {
 		lost += m.current.timer.Discount()
 	}

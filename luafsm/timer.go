@@ -19,11 +19,14 @@ import (
 // id) maps to the timer, and the numeric id maps to that timeKey. The smallest string key
 // thus belongs to the next timer due.
 
-const timeDigits = 16
+const (
+	timeDigits   = 16
+	timeKeyBytes = 2*timeDigits + 1
+)
 
 // timeKey returns a fixed-width key that sorts by time, then by id.
 func timeKey(time, id int64) string {
-	b := appendPadded(make([]byte, 0, 2*timeDigits+1), time)
+	b := appendPadded(make([]byte, 0, timeKeyBytes), time)
 	return string(appendPadded(append(b, ' '), id))
 }
 
@@ -39,7 +42,7 @@ func appendPadded(b []byte, n int64) []byte {
 }
 
 func readTimeKey(key string) (time, id int64, ok bool) {
-	if len(key) != 2*timeDigits+1 {
+	if len(key) != timeKeyBytes {
 		return 0, 0, false
 	}
 	time, err1 := strconv.ParseInt(key[:timeDigits], 10, 64)

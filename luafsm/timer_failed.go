@@ -114,45 +114,78 @@ func (r *roots) ownerOf(t *state.Table) *object {
 // listOwners builds the per-object timer lists after an upgrade from a machine version that
 // lacks them. It also removes the timers of dropped objects.
 func (m *Machine) listOwners() {
-	eachTimer(m.store.Section(sectionTimers), nil, func(id int64, t *state.Table) bool {
+	m.finishTimers(m.timerIDs(sectionTimers), func(id int64) {
+		t, _ := m.timerRecord(id)
+		if t == nil { // in a malformed dump
+			return
+		}
 		if o := m.roots.ownerOf(t); o != nil {
 			noteOwner(m.store, m.limits, o.name, id, lua.LTrue)
 		} else {
-			removeTimer(m.store, m.limits, id)
+			m.discardTimer(id)
 		}
-		return true
 	})
 }
 
-func (m *Machine) dropTimers(object string) {
-	eachListed(m.store.Section(sectionTimerOwners), object, func(id int64) { removeTimer(m.store, m.limits, id) })
+func (m *Machine) discardTimer(id int64) { removeTimer(m.store, m.limits, id) }
+
+// A placedTimer is a timer's record, and its place in the state.
+type placedTimer struct {
+	id      int64
+	due     int64 // needed only in sectionTimers
+	section string
+	record  *state.Table
 }
+
+// takeTimer removes a timer, so that placeTimer can put it back. The record is nil if there is none.
+func (m *Machine) takeTimer(id int64) placedTimer {
+	due, _, _ := readTimeKey(m.store.Section(sectionTimers).Get(nil, lua.LNumber(id)).String())
+	record, section := removeTimer(m.store, m.limits, id)
+	return placedTimer{id, due, section, record}
+}
+
+// placeTimer adds a timer to its section and to the indexes.
+func (m *Machine) placeTimer(t placedTimer) {
+	section := m.store.Section(t.section)
+	if t.section == sectionTimers {
+		key := timeKey(t.due, t.id)
+		sure(section.SetString(key, t.record), section.Set(lua.LNumber(t.id), lua.LString(key)))
+	} else {
+		sure(section.Set(lua.LNumber(t.id), t.record))
+	}
+	noteOwner(m.store, m.limits, textOf(t.record, nil, "object"), t.id, lua.LTrue)
+	noteAlias(m.store, t.record, lua.LNumber(t.id))
+	if t.section == sectionFailed {
+		noteFailed(m.store, m.limits, t.id, t.record, true)
+		m.noExcess = false
+	}
+	if waits := textOf(t.record, nil, "waits"); waits != "" {
+		sure(m.store.Section(sectionTimerWaits).SetString(ownerKey(waits, t.id), lua.LTrue))
+	}
+}
+
+// failureFields are the fields that keepFailed adds to a timer's record.
+var failureFields = []string{"due", "failed", "error", "waits"}
 
 // keepFailed stores a timer whose call failed. waits names the call's blocker, if any.
 func (m *Machine) keepFailed(id, due int64, t *state.Table, message, waits string, park bool) {
-	section := m.store.Section(sectionFailed)
+	section := sectionFailed
 	if park {
-		section = m.store.Section(sectionParked)
+		section = sectionParked
 	}
 	few := m.limits.has(quirkFewFailedTimers)
 	// The section may have outgrown its limit under an earlier machine version. In that
 	// case, keep it from growing further, but do not evict the excess all at once.
 	most := max(m.sizeOf(sectionFailed), int64(m.limits.failedBytes()))
 	m.begin()
-	if few && !park && section.Count(nil) >= failedTimersMax {
+	if few && !park && m.store.Section(sectionFailed).Count(nil) >= failedTimersMax {
 		m.evictOldest()
 	}
-	sure(t.SetString("due", lua.LNumber(due)), t.SetString("failed", lua.LNumber(m.clock)), t.SetString("error", lua.LString(clipError(message))),
-		section.Set(lua.LNumber(id), t))
-	noteOwner(m.store, m.limits, textOf(t, nil, "object"), id, lua.LTrue)
-	noteAlias(m.store, t, lua.LNumber(id))
-	if !park {
-		noteFailed(m.store, m.limits, id, t, true)
-		m.noExcess = false
-	}
+	sure(t.SetString("due", lua.LNumber(due)), t.SetString("failed", lua.LNumber(m.clock)), t.SetString("error", lua.LString(clipError(message))))
 	if waits != "" {
-		sure(t.SetString("waits", lua.LString(waits)), m.store.Section(sectionTimerWaits).SetString(ownerKey(waits, id), lua.LTrue))
+		sure(t.SetString("waits", lua.LString(waits)))
 	}
+	m.placeTimer(placedTimer{id, due, section, t})
 	m.commit()
 	if waits == waitRoom {
 		m.awaitRoom()
@@ -178,26 +211,32 @@ func (m *Machine) rearm(id int64) {
 	if !m.limits.has(quirkRetryUnchecked) {
 		due = min(due, m.clock) // an earlier release may have set the clock back without adjusting failed timers
 	}
-	key, timers := timeKey(due, id), m.store.Section(sectionTimers)
-	sure(t.SetString("due", lua.LNil), t.SetString("failed", lua.LNil), t.SetString("error", lua.LNil), t.SetString("waits", lua.LNil),
-		timers.SetString(key, t), timers.Set(lua.LNumber(id), lua.LString(key)))
-	noteOwner(m.store, m.limits, textOf(t, nil, "object"), id, lua.LTrue)
-	noteAlias(m.store, t, lua.LNumber(id))
+	for _, field := range failureFields {
+		sure(t.SetString(field, lua.LNil))
+	}
+	m.placeTimer(placedTimer{id, due, sectionTimers, t})
 }
 
-// unpark rearms the parked timers whose methods exist in p, and returns how many had been
-// parked for a missing method. Timers that are still blocked will be parked again.
-func (m *Machine) unpark(p *program, r *roots) (n int) {
+// runnableParked returns the parked timers whose methods exist in p, and how many of them were
+// parked for a missing method.
+func (m *Machine) runnableParked(p *program, r *roots) (ids []int64, lackedMethod int) {
 	eachTimer(m.store.Section(sectionParked), nil, func(id int64, t *state.Table) bool {
 		if o := r.ownerOf(t); o != nil && p.x.hasReplicated(o, textOf(t, nil, "method")) {
 			if textOf(t, nil, "waits") == "" {
-				n++
+				lackedMethod++
 			}
-			m.rearm(id)
+			ids = append(ids, id)
 		}
 		return true
 	})
-	return n
+	return ids, lackedMethod
+}
+
+// unpark rearms the parked timers whose methods exist, in transactions of its own. Timers that are
+// still blocked will be parked again.
+func (m *Machine) unpark() {
+	ids, _ := m.runnableParked(m.prog, m.roots)
+	m.finishTimers(ids, m.rearm)
 }
 
 // FailedTimers returns the number of failed and parked timers.

@@ -3,8 +3,6 @@ package luafsm
 import (
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
-	"github.com/syncsh/syncsh/luafsm/state"
-	lua "github.com/yuin/gopher-lua"
 )
 
 // These limits bound the time of one command.TimersAfter.
@@ -16,19 +14,10 @@ const (
 // resolveTimers retries or discards failed timers, and appends the number affected. The
 // last argument is the id of one timer, or 0 for all failed timers.
 func (m *Machine) resolveTimers(b []byte, action command.TimerAction, only int64) []byte {
-	var ids []int64
-	for _, name := range []string{sectionFailed, sectionParked} {
-		section := m.store.Section(name)
-		if only == 0 {
-			eachTimer(section, nil, func(id int64, _ *state.Table) bool {
-				ids = append(ids, id)
-				return true
-			})
-		} else if _, ok := state.TableOf(section.Get(nil, lua.LNumber(only))); ok {
-			ids = append(ids, only)
-		}
-	}
-	if only != 0 && len(ids) == 0 {
+	ids := []int64{only}
+	if only == 0 {
+		ids = m.timerIDs(sectionFailed, sectionParked)
+	} else if _, section := m.timerRecord(only); section != sectionFailed && section != sectionParked {
 		return m.refuse(b, command.CodeNotFound, "no failed timer %d", only)
 	}
 	if err := m.resolve(action, ids); err != nil {
@@ -69,23 +58,15 @@ func (m *Machine) failedAfter(after int64) (ids []int64, more bool) {
 	return ids, false
 }
 
-// resolve retries or discards timers in one transaction.
+// resolve retries or discards all of the timers, or none.
 func (m *Machine) resolve(action command.TimerAction, ids []int64) error {
-	m.begin()
-	m.current.ceiling = 0
-	if action == command.RetryTimers && !m.limits.has(quirkRetryUnchecked) {
-		m.current.ceiling = m.ceiling()
+	if action != command.RetryTimers {
+		m.finishTimers(ids, m.discardTimer)
+		return nil
 	}
-	for _, id := range ids {
-		if action == command.RetryTimers {
-			m.rearm(id)
-		} else {
-			removeTimer(m.store, m.limits, id)
-		}
+	m.beginWithinQuota()
+	if m.limits.has(quirkRetryUnchecked) {
+		m.current.ceiling = 0
 	}
-	if err := m.store.Commit(); err != nil {
-		return err
-	}
-	m.current.open = false
-	return nil
+	return m.commitAndRearm(ids, batchedChanges{})
 }

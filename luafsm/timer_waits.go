@@ -49,9 +49,9 @@ func eachListed(section *state.Table, name string, visit func(id int64)) {
 	}
 }
 
-// wakeTimers rearms the timers that wait for the named object, or for waitRoom.
+// wakeTimers rearms the timers that wait for the named object, or for waitRoom, in transactions of its own.
 func (m *Machine) wakeTimers(what string) {
-	eachListed(m.store.Section(sectionTimerWaits), what, m.rearm)
+	m.finishTimers(m.listedTimers(sectionTimerWaits, what), m.rearm)
 }
 
 // wakeMigrations resumes the migrations that halted because they were blocked. Those that
@@ -111,7 +111,7 @@ func (m *Machine) wakeForRoom() {
 	machine := m.store.Section(sectionMachine)
 	m.begin()
 	sure(machine.SetString(keyRoomSince, lua.LNil), machine.SetString(keyRoomLeast, lua.LNil))
-	m.wakeTimers(waitRoom)
 	m.wakeMigrations()
 	m.commit()
+	m.wakeTimers(waitRoom)
 }
