@@ -36,9 +36,9 @@ func (c *Client) PendingTimers(ctx context.Context, object, after string, limit 
 	return timers, next, nil
 }
 
-// RetryTimers reschedules the failed timer with the given id, or all of them for AllTimers.
-// It returns the number rescheduled. Many timers take several commands, so an error may leave
-// some of them rescheduled; their number is returned with it.
+// RetryTimers reschedules the failed timer with the given id, or all of them for AllTimers, in the
+// order of their deadlines. It returns the number rescheduled. Many timers take several commands, so an
+// error may leave some of them rescheduled; their number is returned with it.
 func (c *Client) RetryTimers(ctx context.Context, id uint64) (uint64, error) {
 	return c.resolveTimers(ctx, command.RetryTimers, id)
 }

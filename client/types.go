@@ -353,6 +353,8 @@ type Alarm = wire.Alarm
 //		Bytes   int64         // total size of objects and timers
 //		Quota   int64         // the state_bytes setting; 0 if there is no quota
 //		Objects []ObjectUsage // the largest objects, in descending order of size
+//		// FailedTimerBytes is the size of the failed timers, which Bytes does not include.
+//		FailedTimerBytes int64
 //	}
 //
 //	type ObjectUsage struct {

@@ -123,6 +123,7 @@ func (p *program) step(o *object, g *migration) error {
 	}
 	x.mode, x.object, x.stepping = modeReplicated, o.name, o.name
 	defer func() { x.stepping = "" }()
+	defer x.setUnattended(true)()
 	var next []byte
 	err := x.run(func() {
 		var cursor lua.LValue = lua.LNil

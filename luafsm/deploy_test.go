@@ -188,7 +188,7 @@ func TestTimers(t *testing.T) {
 	}{{2, "b"}, {1, "a"}, {2, "c"}, {1.5, "bad"}, {30, "never"}} {
 		r.expect("set", show(r.call("t", "set", c.s, c.x)), fmt.Sprint(i+1))
 	}
-	r.expect("wrong method", show(r.apply(command.AppendCall(nil, 0, 0, "t", "set", args(-1, "x")))[0]), "script: t.lua:3: bad argument #1 to 'after' (seconds out of range)")
+	r.expect("wrong method", show(r.apply(command.AppendCall(nil, 0, 0, "t", "set", args(-1, "x")))[0]), "script: t.lua:3: bad argument #1 to 'after' (seconds out of range; for a time that may have passed, use math.max(0, seconds))")
 	if due, ok := r.m.NextTimer(); !ok || due != r.clock+1000 {
 		t.Errorf("next timer at %d %v", due, ok)
 	}

@@ -15,7 +15,7 @@ import (
 // can see, and one command then moves the tables into place. An unfinished load is ordinary state, so
 // it survives failovers and restarts. offline_extract.go is the sending side.
 const (
-	sectionLoad   = "load"        // id, plan, floor, expires, and the set of page numbers received
+	sectionLoad   = "load"        // id, plan, floor, expires, the keys of load_room.go, and the set of page numbers received
 	sectionStaged = "load_staged" // name -> state; keyStagedTimers -> sequence of timers
 
 	keyStagedTimers = "*" // not an object name
@@ -65,9 +65,14 @@ func (m *Machine) beginLoad(id uint64, plan command.LoadPlan) (report []string, 
 	if err := m.checkLoad(plan); err != nil {
 		return nil, err
 	}
-	if room := m.room() + m.sizeOf(sectionLoad, sectionStaged); int64(plan.Bytes) > room {
-		return nil, m.noRoomForLoad(plan, max(room, 0))
+	uncounted := min(m.uncountedFor(plan), int64(plan.Bytes))
+	needed := int64(plan.Bytes) - uncounted
+	if room := m.room() + m.usedByLoad(); needed > room {
+		return nil, m.noRoomForLoad(plan, needed, max(room, 0))
 	}
+	report = m.planReport(plan)
+	replacedData, replacedFailed := m.replacedSize(plan)
+	warning := m.evictionWarning(plan, replacedData, replacedFailed)
 	load := m.store.Section(sectionLoad)
 	m.beginWithinQuota()
 	m.clearLoad()
@@ -75,10 +80,16 @@ func (m *Machine) beginLoad(id uint64, plan command.LoadPlan) (report []string, 
 		load.SetString("plan", lua.LString(command.AppendLoadPlan(nil, plan))),
 		load.SetString("floor", lua.LNumber(max(plan.Index, m.current.index)+plan.Margin)),
 		load.SetString("expires", lua.LNumber(m.clock+loadIdleMs)))
-	return m.planReport(plan), m.tryCommit()
+	if !m.limits.has(quirkLoadEvicts) {
+		sure(load.SetString(keyLoadReplaces, lua.LNumber(replacedData+replacedFailed)), load.SetString(keyLoadUncounted, lua.LNumber(uncounted)))
+		if warning != "" {
+			report = append(report, warning)
+		}
+	}
+	return report, m.tryCommit()
 }
 
-func (m *Machine) noRoomForLoad(plan command.LoadPlan, room int64) error {
+func (m *Machine) noRoomForLoad(plan command.LoadPlan, needed, room int64) error {
 	remedy := "delete data or raise the setting " + settingQuota
 	if m.limits.growthLimit() != m.limits.quota() {
 		remedy = "a voter is low on memory, so delete data or add memory"
@@ -86,7 +97,7 @@ func (m *Machine) noRoomForLoad(plan command.LoadPlan, room int64) error {
 	if slices.ContainsFunc(plan.Names(), m.Has) {
 		remedy += ", or first drop the objects to be replaced"
 	}
-	return &failure{command.CodeBudget, fmt.Sprintf("state quota exceeded: the load needs %d bytes, and %d are free; %s", plan.Bytes, room, remedy)}
+	return &failure{command.CodeBudget, fmt.Sprintf("state quota exceeded: the load needs %d bytes, and %d are free; %s", needed, room, remedy)}
 }
 
 func (m *Machine) planReport(plan command.LoadPlan) []string {
@@ -180,6 +191,9 @@ func (m *Machine) commitLoad(names []string) (report []string, err error) {
 		m.swapBack(swap)
 		m.roots, m.prog.x.roots = before, before
 		return nil, err
+	}
+	if !m.limits.has(quirkLoadEvicts) {
+		m.noteFailedExcess()
 	}
 	m.shared = false
 	m.roots.compact() // releases the replaced states

@@ -164,15 +164,3 @@ func (m *Machine) timersFit(kept command.TimerCounts, plan command.LoadPlan) err
 	}
 	return nil
 }
-
-// failedTimersFit returns an error if a load's own failed timers exceed both their share, and the room
-// that they could borrow. Those that the cluster has are left to the usual eviction.
-func (m *Machine) failedTimersFit(plan command.LoadPlan) error {
-	failed := plan.Timers.FailedBytes
-	total := m.used() - m.sizeOf(sectionLoad, sectionStaged) + max(int64(plan.Bytes), failed)
-	if failed <= int64(m.limits.failedBytes()) || total <= m.limits.borrowingLimit() {
-		return nil
-	}
-	return &failure{command.CodeBudget, fmt.Sprintf("failed timers would take %d bytes, and some would be evicted; raise the setting %s to %d",
-		failed, settingQuota, (total/3+1)*4)}
-}

@@ -184,6 +184,13 @@ const (
 const (
 	// The timers that an undo lists for restoring are ignored.
 	quirkNoRestoredTimers quirk = 9
+	// A load's staged copy counts as data, and evicts failed timers. The failed timers in the copy
+	// count against the quota.
+	quirkLoadEvicts quirk = 9
+	// The pages of a retry of all failed timers follow their ids instead of their deadlines.
+	quirkRetryByID quirk = 9
+	// after() rejects a negative delay even in a timer's call and in migrate, and suggests no remedy.
+	quirkNoLateTimers quirk = 9
 )
 
 // has reports whether the machine version in effect has a quirk.

@@ -47,6 +47,8 @@ type Usage struct {
 	// has since been deleted. Proposing Derived again would then lower the default.
 	Oversized bool
 	Held      bool // the state may not grow, because a voter is low on memory
+	// FailedTimerBytes is the size of the failed timers, which Bytes does not include.
+	FailedTimerBytes int64
 }
 
 // Usage returns the current quota usage.
@@ -54,14 +56,21 @@ func (m *Machine) Usage() Usage {
 	l, used := m.limits, m.used()
 	return Usage{
 		Bytes: used, Quota: l.quota(), Derived: l.derivedQuota, Held: l.heldQuota > 0,
-		Oversized: l.defaultQuota > l.derivedQuota && withHeadroom(used) <= l.derivedQuota,
+		Oversized:        l.defaultQuota > l.derivedQuota && withHeadroom(used) <= l.derivedQuota,
+		FailedTimerBytes: m.failedSize(),
 	}
 }
 
-func (m *Machine) used() int64 { return m.sizeOf(countedSections...) + m.current.batched.growth }
+func (m *Machine) used() int64 {
+	return m.sizeOf(countedSections...) - m.uncountedStaged() + m.current.batched.growth
+}
 
 // quota returns the quota in effect, or 0 if there is none.
 func (l *limits) quota() int64 { return cmp.Or(l.stateBytes, l.defaultQuota) }
+
+// capacity returns the size of the state that the voters' memory holds: the derived quota, or a higher one
+// that was set.
+func (l *limits) capacity() int64 { return max(l.derivedQuota, l.quota()) }
 
 // growthLimit returns the usage up to which calls may grow the state, or 0 if there is no limit.
 func (l *limits) growthLimit() int64 {
@@ -232,7 +241,7 @@ func (m *Machine) Largest(most int) []ObjectSize {
 func Measure(dump io.Reader, most int) (bytes int64, objects []ObjectSize, err error) {
 	l := largest{most: most}
 	var rules limits // known from the section "machine" on, which precedes the objects
-	var discounts int64
+	var discounts, staged, uncounted int64
 	size := func(discounted, discount int64) int64 {
 		if rules.has(quirkNoRecordDiscount) {
 			return discounted + discount
@@ -247,9 +256,15 @@ func Measure(dump io.Reader, most int) (bytes int64, objects []ObjectSize, err e
 			bytes += e.Bytes
 			discounts += e.Discount
 		}
+		if n, ok := e.Value.(lua.LNumber); ok && e.Section == sectionLoad && e.Key == lua.LString(keyLoadUncounted) {
+			uncounted = int64(n)
+		}
+		if e.Section == sectionStaged {
+			staged += e.Bytes
+		}
 		if e.Section == sectionObjects {
 			l.add(e.Key, size(e.ValueBytes, e.Discount))
 		}
 	})
-	return size(bytes, discounts), l.list, err
+	return size(bytes, discounts) - min(staged, uncounted), l.list, err
 }

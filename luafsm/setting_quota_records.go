@@ -16,9 +16,8 @@ func (m *Machine) excusedMax() int64 {
 	base := m.overdraftBase()
 	// No table's discount is as much as two thirds of its size, so calls that add no data need no more.
 	needed := base * 2 / 3
-	// The voters' memory holds the derived quota, or a higher one that was set, with a small margin.
-	capacity := max(m.limits.derivedQuota, m.limits.quota())
-	safe := max(capacity-base, base/16)
+	// The voters' memory has a small margin beyond the capacity.
+	safe := max(m.limits.capacity()-base, base/16)
 	return min(needed, safe)
 }
 

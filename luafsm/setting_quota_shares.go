@@ -96,7 +96,7 @@ func (m *Machine) Memory() Memory {
 		borrowed = max(m.failedSize()-int64(l.failedBytes()), 0)
 	}
 	return Memory{CallBytes: int64(l.callBytes), MessageBytes: int64(l.messageBytes), Holders: []Holder{
-		{"state", m.used() + borrowed, l.quota(), 0},
+		{"state", m.used() + m.uncountedStaged() + borrowed, l.quota(), 0},
 		{"sessions", m.sessionsSize(), int64(l.sessionsBytes()), count(sessionsEvicted)},
 		{"events", m.sizeOf(sectionEvents), int64(l.eventsBytes()), eventsEvicted},
 		{"failed_timers", m.failedSize() - borrowed, int64(l.failedBytes()), count(keyTimersEvicted)},

@@ -127,6 +127,12 @@ func after(L *lua.LState) int {
 	x := execOf(L)
 	x.changing("after")
 	seconds := checkNumber(L, 1)
+	if seconds < 0 && !x.limits.has(quirkNoLateTimers) {
+		if !x.unattended {
+			badArgument(L, 1, "seconds out of range; for a time that may have passed, use math.max(0, seconds)")
+		}
+		seconds = 0 // with a deadline in the past, a job that catches up would starve the other timers
+	}
 	if !(seconds >= 0 && seconds <= timerSecondsMax) {
 		badArgument(L, 1, "seconds out of range")
 	}
@@ -163,6 +169,14 @@ func after(L *lua.LState) int {
 	noteOwner(x.store, x.limits, o.name, id, lua.LTrue)
 	x.must(x.settle())
 	return luastd.Push(L, lua.LNumber(id))
+}
+
+// setUnattended sets x.unattended for an init or migrate, which may run inside that of another object. It
+// returns a function that restores the previous value.
+func (x *exec) setUnattended(is bool) (restore func()) {
+	was := x.unattended
+	x.unattended = is
+	return func() { x.unattended = was }
 }
 
 // cancel implements cancel(id), which removes a timer and returns whether it was still

@@ -93,20 +93,28 @@ func (m *Machine) failedBorrow() bool {
 }
 
 // evictBorrowers evicts failed timers until they fit beside the data, or into their share. After the quota was
-// lowered, that takes several commands.
+// lowered, that takes several commands. load_room.go has the exceptions for loads.
 func (m *Machine) evictBorrowers() {
-	memory := max(m.limits.derivedQuota, m.limits.quota())
+	excess := numberOf(m.store.Section(sectionMachine), nil, keyFailedExcess)
 	for evicted := 0; m.failedBorrow(); evicted++ {
-		total := m.used() + m.failedSize()
-		if total <= m.limits.borrowingLimit() || evicted >= evictionsMax && total <= memory {
-			return
+		total, staged := m.usedByData()+m.failedSize(), m.stagedGrowth()
+		if m.limits.has(quirkLoadEvicts) {
+			total += m.usedByLoad()
+			staged = 0
+		}
+		fitsMemory := total+staged <= m.limits.capacity()
+		if fitsMemory && (total <= m.limits.borrowingLimit()+excess || evicted >= evictionsMax) {
+			break
 		}
 		m.begin()
 		found := m.evictFailed(m.oldestOfHeaviest())
 		m.commit()
 		if !found { // in a malformed dump
-			return
+			break
 		}
+	}
+	if excess > 0 && m.failedExcess() == 0 {
+		m.noteFailedExcess()
 	}
 }
 

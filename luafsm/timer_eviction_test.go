@@ -142,13 +142,13 @@ func TestUpgradeKeepsFailedTimers(t *testing.T) {
 	}
 }
 
-// A load brings any number of failed timers, unless they would be evicted at once.
+// Under version 8, a load brings any number of failed timers, unless they would be evicted at once.
 func TestLoadKeepsFailedTimers(t *testing.T) {
 	from := billingRig(t, MachineVersion)
 	from.fail("noisy", 3000)
 	e := from.extract("noisy")
 	e.plan.Replace = true
-	r := billingRig(t, MachineVersion)
+	r := billingRig(t, 8)
 	r.set(settingQuota, float64(r.m.used())+float64(e.plan.Bytes))
 	r.mustRefuse(e.begin(), "some would be evicted")
 	r.set(settingQuota, 4e6)

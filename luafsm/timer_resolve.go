@@ -5,7 +5,7 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// These limits bound the time of one command.TimersAfter.
+// These limits bound the time of one command.TimersAfter, but see retryPageDivisor.
 const (
 	resolvePageTimers = 1000
 	resolvePageBytes  = 8 << 20 // of arguments
@@ -26,12 +26,11 @@ func (m *Machine) resolveTimers(b []byte, action command.TimerAction, only int64
 	return codec.AppendInt(codec.AppendArrayLen(command.AppendOKHead(b, m.current.index), 1), int64(len(ids)))
 }
 
-// resolveTimersAfter retries or discards the next page of failed timers, in the order of their ids. It
-// appends their number and the id after which to continue, or 0 at the end. A retried timer keeps
-// its id, so a later page doesn't meet it if it has failed again.
+// resolveTimersAfter retries or discards the next page of failed timers. It appends their number and the
+// id after which to continue, or 0 at the end.
 func (m *Machine) resolveTimersAfter(b []byte, action command.TimerAction, after int64) []byte {
-	ids, more := m.failedAfter(after)
-	if err := m.resolve(action, ids); err != nil {
+	ids, more, err := m.resolvePage(action, after)
+	if err != nil {
 		return m.refuseFailure(b, err)
 	}
 	next := int64(0)
@@ -43,7 +42,15 @@ func (m *Machine) resolveTimersAfter(b []byte, action command.TimerAction, after
 	return codec.AppendInt(b, next)
 }
 
-// failedAfter returns a page of the ids of failed and parked timers, and whether others follow.
+func (m *Machine) resolvePage(action command.TimerAction, after int64) (ids []int64, more bool, err error) {
+	if action == command.RetryTimers && !m.limits.has(quirkRetryByID) {
+		return m.retryPage(after == 0)
+	}
+	ids, more = m.failedAfter(after)
+	return ids, more, m.resolve(action, ids)
+}
+
+// failedAfter returns a page of the ids of failed and parked timers, in ascending order, and whether others follow.
 func (m *Machine) failedAfter(after int64) (ids []int64, more bool) {
 	timers := keptAfter(m.store.Section, nil, after, resolvePageTimers+1)
 	sortByID(timers)

@@ -26,6 +26,7 @@ func (u *upgrade) noteAdopted(o *object, d *definition) {
 // A dry run also looks for signs that the state is left unmigrated. Dry runs are not logged,
 // so these checks need no quirk.
 func (u *upgrade) migrateAtOnce(o *object, d *definition, from int) error {
+	defer u.p.x.setUnattended(true)()
 	if !u.m.current.dry {
 		return u.p.method(o, d.migrate, lua.LNumber(from))
 	}

@@ -10,6 +10,8 @@ type Usage struct {
 	Bytes   int64         `msgpack:"bytes" json:"bytes"`                     // total size of objects and timers
 	Quota   int64         `msgpack:"quota,omitempty" json:"quota,omitempty"` // the state_bytes setting; 0 if there is no quota
 	Objects []ObjectUsage `msgpack:"objects" json:"objects"`                 // the largest objects, in descending order of size
+	// FailedTimerBytes is the size of the failed timers, which Bytes does not include.
+	FailedTimerBytes int64 `msgpack:"failed_timer_bytes,omitempty" json:"failed_timer_bytes,omitempty"`
 }
 
 // ObjectUsage is the size of one object's state.

@@ -84,7 +84,11 @@ func WriteStatus(w io.Writer, s *client.Status) {
 		fmt.Fprintf(w, "migrating in steps: %s\n", tty.Count(s.Migrating, "object"))
 	}
 	if s.FailedTimers > 0 {
-		fmt.Fprintf(w, "%s: see 'syncsh timers'\n", tty.Count(s.FailedTimers, "failed timer"))
+		failed := tty.Count(s.FailedTimers, "failed timer")
+		if s.State != nil && s.State.FailedTimerBytes > 0 {
+			failed += ", " + tty.Size(uint64(s.State.FailedTimerBytes)) + " beside the state"
+		}
+		fmt.Fprintf(w, "%s: see 'syncsh timers'\n", failed)
 	}
 	if s.TimersEvicted > 0 {
 		fmt.Fprintf(w, "evicted for lack of room: %s so far\n", tty.Count(int(s.TimersEvicted), "failed timer"))

@@ -43,7 +43,7 @@ var actions = []action{
 	{"churn and fail", 3, func(g *generator) []byte { return g.call("churn", 4, pick(g, "", "error", "cycle", "budget", "stack")) }},
 	{"shrink", 1, func(g *generator) []byte { return g.call("shrink") }},
 	{"arm", 16, func(g *generator) []byte {
-		return g.call("arm", pick(g, "ring", "ring", "ring", "ring", "grow", "cross", "flaky", "optional"), 250*g.IntN(12))
+		return g.call("arm", pick(g, "ring", "ring", "ring", "ring", "grow", "cross", "flaky", "optional", "late"), 250*g.IntN(12))
 	}},
 	{"disarm", 3, func(g *generator) []byte { return g.call("disarm") }},
 	{"exec", 4, func(g *generator) []byte {
@@ -53,10 +53,10 @@ var actions = []action{
 	{"repeat", 2, func(g *generator) []byte { return pick(g, g.sent[max(len(g.sent)-4, 0):]...) }},
 	{"tick", 40, func(*generator) []byte { return command.AppendTick(nil) }},
 	{"retry timers", 1, func(g *generator) []byte {
-		if g.m.Version() < command.TimersAfter.Since() {
+		if g.m.Version() < command.TimersAfter.Since() || g.IntN(3) == 0 {
 			return command.AppendTimers(nil, command.RetryTimers, 0)
 		}
-		return command.AppendTimersAfter(nil, command.RetryTimers, 0)
+		return command.AppendTimersAfter(nil, command.RetryTimers, pick[uint64](g, 0, 0, 1))
 	}},
 	{"discard timer", 3, func(g *generator) []byte {
 		return command.AppendTimers(nil, command.DiscardTimers, pick(g, append(failedTimers(g.m), 1)...))

@@ -80,6 +80,13 @@ function T.replicated:flaky(token)
   emit("rang", token, "flaky")
 end
 
+-- Sets a timer for a time that has passed.
+function T.replicated:late(token)
+  after(-1, "ring", index(), math.floor(now() * 1000 + 0.5))
+  emit("armed", index(), "ring")
+  emit("rang", token, "late")
+end
+
 if not config.lean then
   function T.replicated:optional(token) emit("rang", token, "optional") end
 end

@@ -1,0 +1,148 @@
+package luafsm
+
+import (
+	"fmt"
+
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/luafsm/state"
+	lua "github.com/yuin/gopher-lua"
+)
+
+// A load is often part of a repair, while failed timers wait to be retried. It must not evict them. But
+// timers that fail routinely fill whatever room they get, and must not block the load either. So:
+//
+//   - The staged copy doesn't count as data for eviction (see evictBorrowers).
+//   - The room that failed timers take, in the copy or in the cluster's index, doesn't count against it.
+//   - If the loaded objects are larger than those they replace, the failed timers may borrow that much more.
+//
+// Only memory overrides this. If the data and the failed timers would exceed limits.capacity after the
+// load, its report says so, and the usual eviction applies.
+const (
+	// These are keys in sectionLoad.
+	keyLoadReplaces  = "replaces"  // the size of the objects that the load replaces, with all their timers
+	keyLoadUncounted = "uncounted" // up to this much of sectionStaged doesn't count against the quota
+
+	// keyFailedExcess is the key, in the "machine" section, of the bytes by which a load took the data and
+	// the failed timers beyond limits.borrowingLimit. It is removed once they are back within that.
+	keyFailedExcess = "timers_excess"
+)
+
+// uncountedStaged returns the part of sectionStaged that doesn't count against the quota.
+func (m *Machine) uncountedStaged() int64 {
+	return min(m.sizeOf(sectionStaged), numberOf(m.store.Section(sectionLoad), nil, keyLoadUncounted))
+}
+
+// usedByLoad returns the quota that the unfinished load takes.
+func (m *Machine) usedByLoad() int64 {
+	return m.sizeOf(sectionLoad, sectionStaged) - m.uncountedStaged()
+}
+
+// usedByData returns the usage without the unfinished load.
+func (m *Machine) usedByData() int64 { return m.used() - m.usedByLoad() }
+
+// stagedGrowth returns by how much the unfinished load exceeds what it will replace.
+func (m *Machine) stagedGrowth() int64 {
+	return max(m.sizeOf(sectionStaged)-numberOf(m.store.Section(sectionLoad), nil, keyLoadReplaces), 0)
+}
+
+// uncountedFor returns the value of keyLoadUncounted for a plan.
+func (m *Machine) uncountedFor(plan command.LoadPlan) int64 {
+	if m.limits.has(quirkLoadEvicts) || m.limits.heldQuota > 0 {
+		return 0
+	}
+	// sectionFailedOwners is as large as the failed timers' part of sectionTimerOwners.
+	return plan.Timers.FailedBytes + m.sizeOf(sectionFailedOwners)
+}
+
+// replacedSize returns what the objects that a plan replaces contribute to Machine.used and to Machine.failedSize.
+func (m *Machine) replacedSize(plan command.LoadPlan) (data, failed int64) {
+	for _, name := range plan.Names() {
+		if o := m.roots.named(name); o != nil {
+			data += int64(state.EntryBytes+len(name)) + o.table.Size()
+		}
+		eachListed(m.store.Section(sectionTimerOwners), name, func(id int64) {
+			t, section := m.timerRecord(id)
+			switch section {
+			case sectionTimers:
+				data += 2*(state.EntryBytes+timeKeyBytes) + t.Size()
+			case sectionParked:
+				data += state.EntryBytes + t.Size()
+			case sectionFailed:
+				failed += state.EntryBytes + t.Size() + listedBytes(name)
+			default: // in a malformed dump
+				return
+			}
+			data += listedBytes(name)
+			if numberOf(t, nil, "alias") != 0 {
+				data += listedBytes(name)
+			}
+		})
+	}
+	return data, failed
+}
+
+// loadedSize estimates, from above, the size of a plan's objects and all their timers after the commit.
+func loadedSize(plan command.LoadPlan) int64 {
+	var listed int64
+	for _, o := range plan.Objects {
+		listed = max(listed, listedBytes(o.Name))
+	}
+	// plan.Bytes covers both the staged copy and the usage after the commit, so each gives a bound. A staged
+	// timer lacks at most a field and three index entries, and the usage lacks the failed timers.
+	timers := plan.Timers
+	beyondStaged := (timers.Pending + timers.Failed) * (state.EntryBytes + 3*listed)
+	beyondUsage := timers.FailedBytes + timers.Failed*listed
+	return int64(plan.Bytes) + min(beyondStaged, beyondUsage)
+}
+
+// failedTimersFit returns an error if a load's own failed timers exceed both their share, and the room
+// that they could borrow. Those that the cluster has never make a load fail.
+func (m *Machine) failedTimersFit(plan command.LoadPlan) error {
+	failed := plan.Timers.FailedBytes
+	total := m.usedByData() + max(int64(plan.Bytes), failed)
+	if failed <= int64(m.limits.failedBytes()) || total <= m.limits.borrowingLimit() {
+		return nil
+	}
+	quota := (total/3 + 1) * 4
+	if !m.limits.has(quirkLoadEvicts) {
+		replaced, _ := m.replacedSize(plan)
+		total = m.usedByData() - replaced + max(loadedSize(plan), failed)
+		if total <= m.limits.capacity() {
+			return nil
+		}
+		quota = max(quota, total)
+	}
+	return &failure{command.CodeBudget, fmt.Sprintf("failed timers would take %d bytes, and some would be evicted; raise the setting %s to %d",
+		failed, settingQuota, quota)}
+}
+
+// evictionWarning returns a line for the report of a plan that leaves too little memory for the failed timers, or "".
+// The other arguments are the results of replacedSize.
+func (m *Machine) evictionWarning(plan command.LoadPlan, replacedData, replacedFailed int64) string {
+	kept := m.failedSize() - replacedFailed
+	total := m.usedByData() - replacedData + kept + loadedSize(plan)
+	if total <= m.limits.capacity() || kept+plan.Timers.FailedBytes <= int64(m.limits.failedBytes()) {
+		return ""
+	}
+	return fmt.Sprintf("warning: the loaded objects evict up to %d bytes of failed timers; keeping them all needs the setting %s at %d",
+		total-m.limits.capacity(), settingQuota, withHeadroom(total))
+}
+
+// failedExcess returns by how much the data and the failed timers exceed limits.borrowingLimit, if any may be evicted.
+func (m *Machine) failedExcess() int64 {
+	if !m.failedBorrow() {
+		return 0
+	}
+	return max(m.usedByData()+m.failedSize()-m.limits.borrowingLimit(), 0)
+}
+
+// noteFailedExcess updates keyFailedExcess, in a transaction of its own.
+func (m *Machine) noteFailedExcess() {
+	excess := lua.LNil
+	if bytes := m.failedExcess(); bytes > 0 {
+		excess = lua.LNumber(bytes)
+	}
+	m.begin()
+	sure(m.store.Section(sectionMachine).SetString(keyFailedExcess, excess))
+	m.commit()
+}
