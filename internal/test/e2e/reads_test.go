@@ -128,7 +128,7 @@ func TestClientsReadModes(t *testing.T) {
 // Few runs reach all queries of the helpers, so their sources must not use the client's read mode.
 func TestHelpersIgnoreReadMode(t *testing.T) {
 	for _, name := range []string{
-		"python/syncsh/_runtime/locks.py", "python/syncsh/_runtime/queues.py", "python/syncsh/_runtime/waiter.py",
+		"python/syncsh/_runtime/locks.py", "python/syncsh/_runtime/taker.py", "python/syncsh/_runtime/waiter.py",
 		"typescript/src/locks.ts", "typescript/src/queues.ts", "typescript/src/waiting.ts",
 	} {
 		text, err := os.ReadFile(filepath.Join("../../../sdk", name))

@@ -10,6 +10,7 @@ import asyncio
 import builtins
 import collections
 import concurrent.futures
+import contextlib
 import inspect
 import math
 import os
@@ -19,6 +20,11 @@ import typing
 from typing import Any
 
 from .process import _UNFINISHED, _delay_exit, _in_uwsgi_master, _now
+
+# The kernel may deliver a signal to any thread, but Python runs its handler only once the main thread wakes up. So that
+# thread sleeps for at most so many seconds. Blocking signals in other threads would block them in a job's subprocesses
+# too, and signal.set_wakeup_fd belongs to the program's event loop.
+_SIGNAL_CHECK = 0.1
 
 
 def _spawn(function: typing.Callable[..., object], *args: Any) -> threading.Thread:
@@ -63,6 +69,28 @@ def _running_loop() -> asyncio.AbstractEventLoop | None:
         return asyncio.get_running_loop()
     except RuntimeError:
         return None
+
+
+def _in_main_thread() -> bool:
+    return threading.get_ident() == threading.main_thread().ident
+
+
+@contextlib.contextmanager
+def _checking_signals() -> typing.Iterator[None]:
+    """Keeps the running event loop from sleeping through a signal."""
+    timer: asyncio.TimerHandle | None = None
+
+    def wake() -> None:
+        nonlocal timer
+        timer = asyncio.get_running_loop().call_later(_SIGNAL_CHECK, wake)
+
+    if _in_main_thread():
+        wake()
+    try:
+        yield
+    finally:
+        if timer is not None:
+            timer.cancel()
 
 
 def _finish_before_exit(future: concurrent.futures.Future[Any], seconds: float) -> None:
@@ -132,6 +160,13 @@ class _Bell:
         """Returns whether it has rung since the last wait, or does so by the given time."""
         seconds = by - _now()
         return self._lock.acquire(True, 0 if seconds < 0 else seconds if seconds < threading.TIMEOUT_MAX else -1)
+
+    def wait_checking_signals(self, by: float = math.inf) -> bool:
+        """wait() for something that a signal handler may bring about."""
+        while _in_main_thread() and _now() + _SIGNAL_CHECK < by:
+            if self.wait(_now() + _SIGNAL_CHECK):
+                return True
+        return self.wait(by)
 
 
 class _Worker:

@@ -11,13 +11,18 @@ from typing import Any
 
 from .cluster import Cluster
 from .process import _now
-from .threads import _Bell, _finish_before_exit, _in_thread
+from .threads import _Bell, _checking_signals, _finish_before_exit, _in_thread
 from .values import SyncshError
 from .watch import Watch
 
 _UNWATCHED = 0.5  # seconds between attempts if nothing can be watched
 _SIGNALS = 0.05  # seconds between attempts after signals, which may concern any lock of the object
 _REMEMBERED = 1024  # objects of which a client remembers that it may not read them
+
+
+def _is_outage(error: SyncshError) -> bool:
+    """Whether the call may succeed later."""
+    return error.status >= 503 or error.code in ("session", "forgotten")
 
 
 class _Waiter:
@@ -59,8 +64,7 @@ class _Waiter:
                 try:
                     result, self._connected = attempt(), True
                 except SyncshError as e:
-                    transient = e.status >= 503 or e.code in ("session", "forgotten")
-                    if not transient or not self._connected or _now() >= self.by:
+                    if not _is_outage(e) or not self._connected or _now() >= self.by:
                         raise
                     continue
                 if result is not None or _now() >= self.by:
@@ -80,7 +84,7 @@ class _Waiter:
     def _pause(self, began: float, due: float) -> None:
         """Waits until an attempt may succeed, or is due anyway. began: when the last one started."""
         while True:
-            self._wake.wait(min(_now() + _UNWATCHED, due) if self._unwatched else due)
+            self._wake.wait_checking_signals(min(_now() + _UNWATCHED, due) if self._unwatched else due)
             signalled = self._object in self._cluster._unreadable
             if signalled:
                 time.sleep(max(min(began + _SIGNALS, due) - _now(), 0))
@@ -133,7 +137,8 @@ class _Waiter:
         """Awaits a function that calls until(). If the task is cancelled, undo() gets what it has acquired."""
         future = _in_thread(wait)
         try:
-            return await asyncio.wrap_future(future)
+            with _checking_signals():
+                return await asyncio.wrap_future(future)
         except asyncio.CancelledError:
             self.cancel()
             _finish_before_exit(_in_thread(lambda: undo(future.result())), 3 * self._cluster.timeout)
