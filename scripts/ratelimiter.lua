@@ -1,5 +1,6 @@
 --- A token-bucket rate limiter. A rule has a rate in tokens per second and a burst, the
---- size of its buckets. Each key has its own bucket, full at first.
+--- size of its buckets. Each key has its own bucket, full at first. Three a day is a rate of
+--- 3 / 86400 with a burst of 3.
 ---
 --- `allow` is O(log n). A full bucket uses no memory, any other one timer. Limits: 1,000
 --- rules; 100,000 buckets that are not full per rule, and 500,000 in all.
@@ -56,7 +57,7 @@ local function drop(self, name, key)
   end
 end
 
---- Creates or changes a rule: `rate` is 0.0001 to 1,000,000, `burst` 1 to 1,000,000
+--- Creates or changes a rule: `rate` is 1e-9 to 1,000,000, `burst` 1 to 1,000,000
 --- (default: the rate, at least 1). A new rate applies to a bucket from its last use.
 ---@param name string
 ---@param rate number
@@ -64,7 +65,7 @@ end
 ---@return nil
 function RateLimiter.replicated:define(name, rate, burst)
   check("define(name, rate, burst)", "name", name)
-  check_number("define(name, rate, burst)", "rate", rate, 0.0001, 1000000)
+  check_number("define(name, rate, burst)", "rate", rate, 1e-9, 1000000)
   burst = burst or math.max(1, rate)
   check_number("define(name, rate, burst)", "burst", burst, 1, 1000000)
   if not self.rules[name] then

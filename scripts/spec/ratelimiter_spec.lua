@@ -106,3 +106,17 @@ test("a bucket with bookings looks empty", function(t)
   t:equal({ratelimiter:allow("api", "k", 0)}, {true, 0})
   t:truthy(select(2, ratelimiter:allow("api", "k")) > 1000)
 end)
+
+test("three a day, and one a month", function(t)
+  for _, rule in ipairs({{burst = 3, seconds = 86400}, {burst = 1, seconds = 30 * 86400}}) do
+    local name, interval = "every " .. rule.seconds, rule.seconds / rule.burst
+    ratelimiter:define(name, 1 / interval, rule.burst)
+    for _ = 1, rule.burst do t:truthy(ratelimiter:allow(name, "ann")) end
+    local allowed, seconds = ratelimiter:allow(name, "ann")
+    t:falsy(allowed)
+    t:near(seconds, interval, 120)
+    t:sleep(interval + 120)
+    t:truthy(ratelimiter:allow(name, "ann"))
+    t:falsy((ratelimiter:allow(name, "ann")))
+  end
+end)
