@@ -25,7 +25,16 @@ var libraryCosts = map[string]struct {
 }{
 	"counter": {fill: `o:inc()`, constant: "o:inc()\no:add(1)\no:sub(1)\no:set(1)\no:get()"},
 	"value":   {fill: `o:set(i)`, constant: "o:set(1)\no:swap(1, 2)\no:set_version(select(2, o:get()), 3)"},
-	"kv":      {fill: `o:set(i, i)`, constant: "o:pop(1)\no:set(1, 1)\no:swap(2, 2, 3)\no:get(2)\no:len()\no:keys(10, n / 2)"},
+	"kv": {fill: `o:set(i, i) o:put(k, i, 600)`, constant: `o:pop(1)
+o:set(1, 1)
+o:swap(2, 2, 3)
+o:put(3, 3, 60)
+o:put_if(3, 3, 4, 60)
+o:sweep()
+o:get(2)
+o:len()
+o:keys(10, n / 2)
+o:range("", 10)`},
 	"dict": {limit: 100_000, fill: `o:set(i, i)`, constant: `o:pop(1)
 o:set(1, 1)
 o:setdefault("a", 1)

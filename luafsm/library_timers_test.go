@@ -29,6 +29,16 @@ func (r *rig) read() string {
 	return show(r.query(command.AppendQuery(nil, "run", "read", args())))
 }
 
+// runFor advances the clock, and fires each timer when it is due, as a cluster without an outage does.
+func (r *rig) runFor(ms int64) {
+	end := r.clock + ms
+	for due, ok := r.m.NextTimer(); ok && due <= end; due, ok = r.m.NextTimer() {
+		r.clock = max(r.clock, due)
+		r.tick()
+	}
+	r.clock = end
+}
+
 // When a built-in object stores something that expires, such as a lock, it records the deadline and
 // sets a timer. If the timer fires before the deadline, the object must set a new timer, so that
 // the item still expires.
@@ -36,6 +46,7 @@ func TestLibraryRearmsEarlyTimers(t *testing.T) {
 	cases := map[string]struct{ setup, hasExpired string }{
 		"barrier":     {`barrier:arrive("b", "a", 2, 60)`, `barrier.names == 0`},
 		"election":    {`election:stand("e", "a", 60)`, `next(election.offices) == nil`},
+		"kv":          {`kv:put("k", 1, 60)`, `kv.count == 0`},
 		"lease":       {`lease:grant(60)`, `lease.count == 0`},
 		"ledger":      {`ledger:configure({key_ttl = 60}) ledger:open("a") ledger:deposit("a", 1, "k")`, `ledger.keys_count == 0`},
 		"lock":        {`lock:try_acquire("l", "a", 60)`, `next(lock.held) == nil`},
@@ -61,8 +72,7 @@ func TestLibraryRearmsEarlyTimers(t *testing.T) {
 			// Shift the timers by a millisecond but leave the stored deadlines, so that the timers
 			// fire early.
 			r.m.ResetClock(r.clock-1, nil)
-			r.clock += 60_000 - 1
-			r.tick()
+			r.runFor(60_000 - 1)
 			r.expect("a millisecond early", r.read(), "false")
 			r.clock += 1000
 			r.tick()
@@ -75,6 +85,8 @@ func TestLibraryRearmsEarlyTimers(t *testing.T) {
 // between, every query of the object must already treat the entry as gone.
 func TestLibraryHidesWhatHasExpired(t *testing.T) {
 	for _, c := range []struct{ object, write, read, before, after string }{
+		{"kv", `kv:put("a", 1, 60) kv:put("b", 2, 90) kv:set("c", 3) kv:put("d", 4, 60)`,
+			`kv:get("a", 0), #kv:keys(), #kv:range(""), kv:range("", 1)[1][2]`, "1 4 4 1", "0 2 2 2"},
 		{"registry", `registry:register("s", "a", 1, 60) registry:register("t", "a", 1, 60) registry:register("t", "b", 1, 90)`,
 			`#registry:find("s"), #registry:names(), registry:names(1)[1] == "s"`, "1 2 true", "0 1 false"},
 		{"rwlock", `rwlock:try_acquire("l", "a", "write", 60)`,
@@ -84,7 +96,8 @@ func TestLibraryHidesWhatHasExpired(t *testing.T) {
 	} {
 		r := libraryRig(t, c.object, c.write, c.read)
 		r.expect(c.read, r.read(), c.before)
-		r.m.SetQueryClock(r.clock + 60_000)
+		r.runFor(59_000)
+		r.m.SetQueryClock(r.clock + 1000)
 		r.expect(c.read, r.read(), c.after)
 	}
 }

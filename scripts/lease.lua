@@ -1,6 +1,10 @@
 --- Leases that expire unless they are renewed. Keys attached to a lease are deleted with
 --- it, which cleans up after a client that has died.
 ---
+--- Unlike in etcd, a lease keeps its deadline during an outage of the cluster. So do locks and
+--- elections, because their holders give up by their own clocks. For entries that must outlast
+--- an outage, use `registry`.
+---
 --- Writes are O(log n); ending a lease is O(its keys). Limits: 100,000 leases, 1,000 keys
 --- each.
 ---

@@ -1,6 +1,10 @@
 --- A service registry for service discovery. An instance is removed unless it renews
 --- within `ttl` seconds.
 ---
+--- An instance that renews at least twice per `ttl` outlasts any outage of the cluster: the
+--- second half of a ttl begins only while the cluster is available. One that has died is
+--- removed within a ttl of the recovery.
+---
 --- Writes are O(log n), `find` is O(limit * log n). Each instance uses one timer. Limits:
 --- 100,000 instances per service, 500,000 in all, and 4,096 bytes of data each, as JSON.
 ---
@@ -25,9 +29,10 @@ local tables = require("lib.tables")
 local check_type = require("lib.ids")("registry")
 
 local service_most, instances_most, data_most = 100000, 500000, 4096
+local usual_delay = 0.1                      -- seconds by which a timer may be late without an outage
 
 function Registry:init()
-  self.services = {}                         -- service -> id -> {data, token, expires, timer}
+  self.services = {}                         -- service -> id -> {data, token, expires, grace, timer}
   self.count = 0                             -- of all instances
 end
 
@@ -59,10 +64,16 @@ local function drop(self, service, id, why)
   emit("down", service, id, why)
 end
 
+-- `grace` is the length of the ttl's second half until the timer begins that half, and then 0.
+-- Only then is `expires` final. An instance that an older version stored has no `grace`.
+local function is_live(instance)
+  return (instance.grace or 0) > 0 or instance.expires > now()
+end
+
 -- The instance if its time is not over.
 local function current(self, service, id)
   local instance = find(self, service, id)
-  if instance and instance.expires <= now() then
+  if instance and not is_live(instance) then
     drop(self, service, id, "expired")       -- its timer is about to
     return nil
   end
@@ -85,15 +96,35 @@ local function next_token(self)
   return self.last_token
 end
 
-local function prolong(instance, service, id, ttl)
-  local expires = now() + ttl
-  if not instance.timer or expires < instance.expires then
-    if instance.timer then
-      cancel(instance.timer)
-    end
-    instance.timer = after(ttl, "expire", service, id, instance.token)
+local function set_timer(instance, seconds, service, id, ...)
+  if instance.timer then
+    cancel(instance.timer)
   end
-  instance.expires = expires                 -- if it is later the timer finds that out
+  instance.timer = after(seconds, "expire", service, id, instance.token, ...)
+end
+
+local function prolong(instance, service, id, ttl)
+  local half = ttl / 2
+  if instance.grace then
+    if not instance.timer or now() + half < instance.expires - instance.grace then
+      set_timer(instance, half, service, id)
+    end
+    instance.grace = half
+  elseif not instance.timer or cancel(instance.timer) then
+    -- Adding `grace` here would fail at a full quota. Leave it to the timer, which can wait for room.
+    instance.timer = after(0, "expire", service, id, instance.token)
+  end
+  instance.expires = now() + ttl             -- if it is later the timer finds that out
+end
+
+-- Makes the deadline final. After an outage, the instance gets at least half its ttl to renew, and
+-- up to three quarters after a long one, from which clients take longer to return.
+local function begin_second_half(instance, late)
+  local half = instance.grace
+  if late > usual_delay then
+    instance.expires = now() + math.min(math.max(late, half), 1.5 * half)
+  end
+  instance.grace = 0
 end
 
 --- Registers an instance for `ttl` seconds, with data such as an address, and returns its
@@ -123,7 +154,7 @@ function Registry.replicated:register(service, id, data, ttl)
       error("registry:" .. method .. ": " .. service .. " has " .. service_most .. " instances already", 0)
     end
     self.count = self.count + 1
-    instance = {token = next_token(self)}
+    instance = {token = next_token(self), grace = 0}
     self.services[service] = self.services[service] or {}
     self.services[service][id] = instance
   end
@@ -215,15 +246,27 @@ end
 ---@param service string
 ---@param id string
 ---@param token integer
+---@param confirmed? boolean
 ---@return nil
-function Registry.replicated:expire(service, id, token)
+function Registry.replicated:expire(service, id, token, confirmed)
   local instance = find(self, service, id)
   if not instance or instance.token ~= token then
     return
   end
-  if current(self, service, id) then         -- it was prolonged meanwhile
-    cancel(instance.timer)
-    instance.timer = after(instance.expires - now(), "expire", service, id, token)
+  if not current(self, service, id) then
+    return
+  end
+  instance.grace = instance.grace or (instance.expires - now()) / 2
+  local late = now() - (instance.expires - instance.grace)
+  if late < 0 then                           -- it was prolonged meanwhile
+    set_timer(instance, -late, service, id)
+  elseif not confirmed then
+    -- A leader may have logged this call after losing its quorum, so now() may be from before an
+    -- outage. It logs the next timer only once this one is committed.
+    set_timer(instance, 0.001, service, id, true)
+  else
+    begin_second_half(instance, late)
+    set_timer(instance, math.max(instance.expires - now(), 0), service, id)
   end
 end
 
@@ -234,7 +277,7 @@ end
 ---@return integer? token
 function Registry.query:get(service, id)
   local instance = find(self, service, id)
-  if not instance or instance.expires <= now() then
+  if not instance or not is_live(instance) then
     return nil
   end
   return copy(instance.data), instance.token
@@ -250,7 +293,7 @@ function Registry.query:find(service, limit, after_id)
   local out, instances = {}, self.services[service] or {}
   local id, instance = next(instances, after_id)
   while id and #out < (limit or 1000) do
-    if instance.expires > now() then
+    if is_live(instance) then
       out[#out + 1] = {id = id, data = copy(instance.data), token = instance.token}
     end
     id, instance = next(instances, id)
@@ -274,7 +317,7 @@ function Registry.query:pick(service)
   end
   for _ = 1, 2 do                            -- the next that has not expired, wrapping around
     for live, instance in next, instances, id do
-      if instance.expires > now() then
+      if is_live(instance) then
         return live, copy(instance.data)
       end
     end
@@ -286,7 +329,7 @@ end
 -- Reports whether any of the instances is live. The timer of an expired one may have yet to fire.
 local function any_live(instances)
   for _, instance in pairs(instances) do
-    if instance.expires > now() then
+    if is_live(instance) then
       return true
     end
   end

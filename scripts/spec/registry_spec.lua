@@ -77,3 +77,32 @@ test("an announcement returns with the data that was last accepted", function(t)
   t:equal(registry:get("web", "w1"), {port = 80})
   handle:stop()
 end)
+
+-- Takes the quorum away, and leaves the leader running.
+local function outage(t, seconds)
+  local followers = t:followers()
+  for _, node in ipairs(followers) do t:kill(node) end
+  t:sleep(seconds)
+  for _, node in ipairs(followers) do t:restart(node) end
+end
+
+test("an outage removes only the instances that have died", function(t)
+  local handle = t:client("web"):run(function() return registry:announce("web", "alive", 1, 30) end)
+  local token = handle.token
+  registry:register("web", "dead", 2, 30)
+  t:calm()
+  outage(t, 10 + t.seed % 8 * 10)
+  t:sleep(30)
+  t:equal(registry:find("web"), {{id = "alive", data = 1, token = token}})
+end)
+
+test("an instance outlasts an outage that begins just before half its ttl", function(t)
+  t:calm()
+  t:sleep(10)
+  registry:register("web", "w1", 1, 600)
+  local token = registry:renew("web", "w1", 20)
+  t:sleep(9.8)
+  outage(t, 40)
+  t:sleep(10)
+  t:equal(registry:renew("web", "w1", 20), token)
+end)

@@ -15,6 +15,7 @@ const clockAheadMin = 10 * time.Second
 var builtinTimes = map[string][]string{
 	"barrier.lua":     {"gathering.*.expires", "ended.*.at"},
 	"election.lua":    {"offices.*.expires"},
+	"kv.lua":          {"epoch"},
 	"lease.lua":       {"leases.*.expires"},
 	"ledger.lua":      {"since", "keys.*.at"},
 	"lock.lua":        {"held.*.expires", "held.*.line.*.gone"},

@@ -93,7 +93,7 @@ func TestResetClock(t *testing.T) {
 		{"registry", "register", "web", "a", "data", 60},
 		{"rwlock", "try_acquire", "book", "a", "write", 60}, {"rwlock", "acquire", "book", "b", "write", 60, 90},
 		{"semaphore", "configure", "seat", 1}, {"semaphore", "try_acquire", "seat", "a", 60}, {"semaphore", "acquire", "seat", "b", 60, 90},
-		{"kv", "set", "expires", futureTime.Unix()},
+		{"kv", "set", "expires", futureTime.Unix()}, {"kv", "put", "code", "secret", 60},
 	} {
 		m.call(c[0].(string), c[1].(string), c[2:]...)
 	}
@@ -143,6 +143,9 @@ func TestResetClock(t *testing.T) {
 		m.advanceClock(step.advance)
 		if expired := !strings.Contains(m.state("lock"), "owner:a"); expired != step.wantDue {
 			t.Errorf("due: %v, the lock is %s", step.wantDue, m.state("lock"))
+		}
+		if expired := !strings.Contains(m.state("kv"), "secret"); expired != step.wantDue {
+			t.Errorf("due: %v, kv is %s", step.wantDue, m.state("kv"))
 		}
 		if claimed := m.call("scheduler", "claim", "tick"); strings.HasPrefix(claimed, "[2 ") != step.wantDue {
 			t.Errorf("due: %v, the claim returns %s", step.wantDue, claimed)

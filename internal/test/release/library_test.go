@@ -87,6 +87,7 @@ barrier:arrive("done", "anna", 1, 9) ratelimiter:allow("login", "u" .. n)`)
 				}
 				c.runLua(1, `
 assert(counter:inc() > 42 and kv:swap("record", {cap = 1}, {cap = 2}) and value:swap({limit = 3}, 1))
+assert(kv:put_if("record", {cap = 2}, 3, 60) and kv:range("record")[1][2] == 3 and registry:renew("many", "i1", 60))
 assert(dict:get("b")[2] == 3 and set:contains(3) and leaderboard:rank("anna") == 2)
 assert(list:pop(1).id == 1 and list:get(2) == "three" and list:index({id = 5000}) == 5002)
 for _, q in ipairs({queue, pqueue}) do
@@ -107,9 +108,11 @@ assert(registry:pick("web") == "w1" and registry:pick("many"))
 assert(scheduler:get("report").due == scheduler:set("report", 86400))
 assert(ratelimiter:left("login", "anna") < 3) ratelimiter:define("login", 1000, 3)
 assert(ledger:deposit("anna", 500, "pay-1") == 500 and ledger:deposit("anna", 1, "new") == 481)`)
-				c.advanceClock(86_000)
+				c.advanceClock(85_900) // to the registry, this is an outage
+				c.advanceClock(1)
+				c.advanceClock(99)
 				c.runLua(1, `assert(ledger:known("pay-1") and ledger:known("old5000"))
-assert(ratelimiter.count == 0 and barrier.ended_count == 0 and not registry:pick("many"))`)
+assert(ratelimiter.count == 0 and barrier.ended_count == 0 and not registry:pick("many") and not kv.data.record)`)
 				c.advanceClock(401)
 				c.runLua(1, `assert(ledger.keys_count == 0 and not next(ledger.keys) and not next(semaphore.rooms))`)
 				if released == 1 {

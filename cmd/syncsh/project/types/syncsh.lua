@@ -15,8 +15,9 @@
 function object(name, options) end
 
 --- In replicated code the log clock, which never goes back; at clients the real one.
+---@param deadline? number in a live query: the only time that the result is compared with
 ---@return number seconds
-function now() end
+function now(deadline) end
 
 --- In replicated code: calls a replicated method of the same object with these arguments,
 --- through the log, and returns the timer's id. At clients: calls a function.
