@@ -45,6 +45,7 @@ type objectStep struct {
 	remark string // for the report
 	query  bool
 	fills  bool // it needs all its calls, even beyond objectCallsMax
+	sets   bool // it returns the previous value, which may be nil
 	args   func(i int) []any
 	result func(i int, value any) // if not nil, receives the first result
 
@@ -71,6 +72,7 @@ type objectCost struct {
 }
 
 var builtins = []builtin{
+	{"kv", 9, "", kvSteps},
 	{"lock", 9, "", lockSteps},
 	{"queue", 9, "queue:configure{capacity = 100000}", queueSteps},
 	{"ratelimiter", 9, `ratelimiter:define("slow", 0.001, 100) ratelimiter:define("fast", 10, 100)`, limiterSteps},
@@ -99,6 +101,29 @@ func prepareRedis(ctx context.Context, c rueidis.Client) error {
 
 func evalSHA(script, key, arg string) []string {
 	return []string{"EVALSHA", fmt.Sprintf("%x", sha1.Sum([]byte(script))), "1", key, arg}
+}
+
+// kvSteps stores groups of ten keys with a common prefix, and reads a group at a time. Redis can't read a
+// prefix without scanning all keys, so it is told the keys.
+func kvSteps(entries int) []objectStep {
+	const group = 10
+	prefix := func(i int) string { return numbered("user:", i/group) + ":" }
+	key := func(i int) string { return numbered(prefix(i), i%group) }
+	return []objectStep{{
+		method: "put", sets: true, settle: defragmentTime, args: func(i int) []any { return []any{key(i), numbered(jobText, i), 3000} },
+		command: "`SET EX`", redis: func(i int) []string { return []string{"SET", key(i), numbered(jobText, i), "EX", "3000"} },
+	}, {
+		method: "range", remark: ", 10 keys", query: true, args: func(int) []any { return []any{prefix(rand.N(entries))} },
+		command: "`MGET`",
+		redis: func(int) []string {
+			words := []string{"MGET"}
+			first := rand.N(entries) / group * group
+			for i := range group {
+				words = append(words, key(first+i))
+			}
+			return words
+		},
+	}}
 }
 
 func lockSteps(int) []objectStep {
@@ -158,7 +183,7 @@ func leaderboardSteps(entries int) []objectStep {
 	anyone := func() string { return numbered("player:", rand.N(entries)) }
 	points := func() string { return strconv.Itoa(rand.N(entries)) }
 	set := objectStep{
-		method: "set", fills: true, args: func(i int) []any { return []any{numbered("player:", i), rand.N(entries)} },
+		method: "set", fills: true, sets: true, args: func(i int) []any { return []any{numbered("player:", i), rand.N(entries)} },
 		command: "`ZADD`", redis: func(i int) []string { return []string{"ZADD", "board", points(), numbered("player:", i)} },
 	}
 	add := objectStep{
@@ -271,7 +296,7 @@ func (s *objectStep) runInSyncsh(c *client.Client, object string, entries []int)
 		switch values, err := client.DecodeValues(r.values); {
 		case err != nil:
 			return err
-		case len(values) == 0 || values[0] == false || values[0] == nil && s.method != "set": // set returns the previous score
+		case len(values) == 0 || values[0] == false || values[0] == nil && !s.sets:
 			return fmt.Errorf("entry %d: the result is %v", entries[j], values)
 		case s.result != nil:
 			s.result(entries[j], values[0])
