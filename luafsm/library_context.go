@@ -16,11 +16,17 @@ func (x *exec) inMethod(name string) {
 	}
 }
 
-// ownNow implements now(), which returns the log clock in seconds.
+// ownNow implements now(), which returns the log clock in seconds. An argument changes
+// neither the result nor the charge; see live_deadline.go.
 func ownNow(L *lua.LState) int {
 	x := execOf(L)
 	x.inMethod("now")
-	x.view.Depend(factSecond)
+	if second, ok := deadlineSecond(L.Get(1), x.clock); ok {
+		x.view.Depend(factReached(second))
+		x.view.Depend(factClockJump)
+	} else {
+		x.view.Depend(factSecond)
+	}
 	return luastd.Push(L, lua.LNumber(float64(x.clock)/1000))
 }
 

@@ -109,6 +109,7 @@ func (l *Live) Advance(s LiveStep) {
 	}
 	if s.second != was.second {
 		s.writes.Fact(factSecond)
+		noteSecondsReached(s.writes, was.second, s.second)
 	}
 	hit := func(r *liveRun) { l.invalidate(r, was.index) }
 	if s.writes.All || s.code != was.code || s.limits != was.limits {
