@@ -19,9 +19,10 @@ func TestReport(t *testing.T) {
 	if out, err := exec.Command("go", "test", "-vet=off", "-c", "-o", sample, "./testdata/sample").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	test2json, err := exec.Command("go", "tool", "-n", "test2json").Output()
-	if err != nil {
-		t.Fatal(err)
+	// Unlike go tool, go build reuses the packages that are compiled already.
+	test2json := filepath.Join(t.TempDir(), "test2json")
+	if out, err := exec.Command("go", "build", "-o", test2json, "cmd/test2json").CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
 	}
 	for name, c := range map[string]struct {
 		run, bench    string
@@ -42,7 +43,7 @@ func TestReport(t *testing.T) {
 		"a benchmark":                {bench: "Rows/row", want: "1 passed"},
 		"a misspelt benchmark":       {bench: "Rows/typo", wantErr: "no test ran"},
 	} {
-		events, _ := exec.Command(string(bytes.TrimSpace(test2json)), "-p", "sample", sample, "-test.v=test2json",
+		events, _ := exec.Command(test2json, "-p", "sample", sample, "-test.v=test2json",
 			"-test.run", cmp.Or(c.run, "^$"), "-test.bench", c.bench, "-test.benchtime", "1x").Output() // the error is ignored: some sample tests fail on purpose
 		var out strings.Builder
 		r := newReport(&out, false)
