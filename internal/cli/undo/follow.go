@@ -94,6 +94,20 @@ func (u *run) catchUp(ctx context.Context) error {
 	}
 }
 
+// readClock asks for the time at which a chunk would run. That requires the permission to run one.
+func (u *run) readClock(ctx context.Context) error {
+	res, err := u.client.Exec(ctx, wire.OpQuery, client.Linearizable, command.AppendExecQuery(nil, command.ExecDryRun, "return", nil))
+	if err != nil {
+		return command.ExecError(err)
+	}
+	explanation, result, err := command.DecodeDryRun(res.Values)
+	if err != nil {
+		return err
+	}
+	u.now = explanation.Clock
+	return result.Err()
+}
+
 // position returns an index that includes every acknowledged call, and the cluster's digest there.
 func (u *run) position(ctx context.Context) (at hold.Position, err error) {
 	present, err := u.client.Exec(ctx, wire.OpQuery, client.Linearizable, command.AppendSettings(nil))

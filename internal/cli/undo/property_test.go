@@ -35,6 +35,12 @@ function Market.replicated:note(who, n)
   self.log[4] = nil
   emit("note", who)
 end
+function Market.replicated:book(who, n)
+  self:add(who, n)
+  self.journal = self.journal or {}
+  table.insert(self.journal, n)
+  return self.cents[who]
+end
 function Market.replicated:order(who, n, id, seconds)
   if self.timers[id] then cancel(self.timers[id]) end
   self.orders[id], self.timers[id] = {who = who, n = n}, after(seconds, "settle", id)
@@ -48,7 +54,7 @@ function Market.replicated:withdraw(_, _, id)
   if self.timers[id] and cancel(self.timers[id]) then self.orders[id], self.timers[id] = nil, nil end
 end
 function Market.replicated:interest(who, n, _, seconds) after(seconds, "add", who, math.floor((self.cents[who] or 0) / n)) end
-function Market.query:all() return {cents = self.cents, orders = self.orders, log = self.log, seen = self.seen, timers = table.size(self.timers)} end
+function Market.query:all() return {cents = self.cents, orders = self.orders, log = self.log, journal = self.journal, seen = self.seen, timers = table.size(self.timers)} end
 `, version, scale, fee)
 }
 
@@ -114,7 +120,7 @@ func (p *pair) mistake() Options {
 	}
 }
 
-var onlySeed = flag.Int("seed", -1, "run TestUndoEqualsACleanCluster with this seed only")
+var onlySeed = flag.Int("seed", -1, "run the property tests with this seed only")
 
 // Whenever an undo succeeds without a difference, the objects equal those of a cluster that never got the
 // mistake, also after all timers have fired. Whenever it refuses, nothing has changed.

@@ -209,9 +209,37 @@ func TestTimers(t *testing.T) {
 				s.t.Errorf("%d timers are left to retry, expected none: %v", timers.Failed, err)
 			}
 		}},
-		{"that the mistake cancelled block", func(s *scene) {
-			s.call("bank:later", "a", 50, "add", "ann", 5)
-			s.expectBlock(s.options(s.call("bank:stop", "a")), "missing_timer bank:add")
+		{"that the mistake cancelled come back with their ids and deadlines", func(s *scene) {
+			s.exec(`bank:later("a", 10, "add", "ann", 5) bank:later("b", 10, "add", "ann", 70)`)
+			o := s.options(s.call("bank:stop", "a"), s.call("bank:stop", "b"))
+			time.Sleep(5 * time.Second)
+			s.mustUndo(o)
+			s.mustUndo(o)
+			s.call("bank:stop", "b")
+			time.Sleep(4 * time.Second)
+			s.expect("bank.cents", `{"ann":1000,"bob":1001}`)
+			time.Sleep(2 * time.Second)
+			s.mustUndo(o)
+			s.expect("bank.cents", `{"ann":1005,"bob":1001}`)
+		}},
+		{"that an undo has restored go again if that is undone", func(s *scene) {
+			s.call("bank:later", "a", 5, "add", "ann", 5)
+			s.mustUndo(s.options(s.mustUndo(s.options(s.call("bank:stop", "a"))).Index))
+			time.Sleep(6 * time.Second)
+			s.expect("bank.cents", `{"ann":1000,"bob":1001}`)
+		}},
+		{"that become overdue after the report block", func(s *scene) {
+			s.call("bank:later", "a", 2, "add", "ann", 5)
+			o := s.options(s.call("bank:stop", "a"))
+			o.Out = afterPlan(func() { time.Sleep(3 * time.Second) })
+			report, _ := s.undo(o)
+			s.expectFindings(report.Blocks, "missing_timer bank:add")
+		}},
+		{"that were waiting for their method block", func(s *scene) {
+			s.call("bank:later", "a", 1, "set", "ann", 5)
+			s.deploy("bank.lua", strings.Replace(bank, ":set(", ":put(", 1))
+			time.Sleep(2 * time.Second)
+			s.expectBlock(s.options(s.call("bank:stop", "a")), "missing_timer bank:set")
 		}},
 		{"that would have fired block, although they were cancelled again", func(s *scene) {
 			s.call("bank:later", "a", 1, "add", "ann", 5)
@@ -331,7 +359,7 @@ func TestKeep(t *testing.T) {
 			s.must(s.client.Create(s.t.Context(), "other", "bank"))
 			s.call("other:later", "a", 50, "add", "ann", 5)
 			bad := s.exec(`bank.cents.ann = 0 other:stop("a") other:later("b", 50, "add", "ann", 70)`)
-			s.mustUndo(keeping(s.options(bad), "other"))
+			s.expectDifference(keeping(s.options(bad), "other"), "stays other")
 			time.Sleep(time.Minute)
 			s.expect("{bank.cents.ann, other.cents}", `[1000,{"ann":1070,"bob":1001}]`)
 		}},
@@ -342,7 +370,7 @@ func TestKeep(t *testing.T) {
 			s.expectBlock(s.options(bad), "built_in outbox")
 			field := strings.Trim(s.read("(next(outbox))"), `"`)
 			s.expectRefusal(keeping(s.options(bad), "outbox."+field), "kept whole")
-			s.mustUndo(keeping(s.options(bad), "outbox"))
+			s.expectDifference(keeping(s.options(bad), "outbox"), "stays outbox")
 			s.expect("{bank.cents.ann, (outbox:qsize())}", "[1000,1]")
 		}},
 		{"is not needed for an application's own ledger", func(s *scene) {

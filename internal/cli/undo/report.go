@@ -2,27 +2,33 @@ package undo
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
-	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/server/history"
 	"github.com/syncsh/syncsh/internal/server/undo"
 )
 
 // A Report describes an undo, as far as it got. It is the command's JSON output.
 type Report struct {
-	Mistakes     []Mistake `json:"mistakes"`
-	OtherImports []Range   `json:"other_imports,omitempty"` // into the same method; they stay
-	Duplicates   int       `json:"duplicates"`              // later calls that are left out with the mistake
+	Mistakes     []Mistake      `json:"mistakes"`
+	OtherImports []Range        `json:"other_imports,omitempty"` // into the same method; they stay
+	Duplicates   int            `json:"duplicates"`              // later calls that are left out with the mistake
+	Reruns       int            `json:"reruns"`                  // later calls that had changed nothing, and take effect
+	Undone       map[string]int `json:"undone,omitempty"`        // the number of undone calls, by prototype:method
+	PassedOver   int            `json:"passed_over"`             // calls of the mistake that had failed, or were retries
 
 	Blocks      []Finding `json:"blocks"`
 	Differences []Finding `json:"differences"`
 
-	Changes []shell.ChangedPlace `json:"changes,omitzero"` // nil after an error
-	Timers  []int64              `json:"cancelled_timers,omitzero"`
+	Changes  []shell.ChangedPlace `json:"changes,omitzero"` // nil after an error
+	Timers   []int64              `json:"cancelled_timers,omitzero"`
+	Restored []int64              `json:"restored_timers,omitzero"`
+	Stays    []string             `json:"stays,omitempty"` // the kept paths that the mistake has affected
 
 	DryRun bool   `json:"dry_run"`
 	Index  uint64 `json:"index,omitempty"` // of the repair; 0 if nothing was changed
@@ -35,48 +41,17 @@ type Call struct {
 	shell.LogCommand
 }
 
-// A Mistake is a command that is undone. An import is represented by its first row.
+// A Mistake is a command that is undone. An import or a range is represented by its first call.
 type Mistake struct {
 	Call
 	Import *Range `json:"import,omitempty"`
+	Range  *Range `json:"range,omitempty"`
 }
 
-// A Range has the indexes of an import's first and last row.
+// A Range has the first and the last index of an import, or of a range on the command line.
 type Range struct {
 	First uint64 `json:"first"`
 	Last  uint64 `json:"last"`
-}
-
-// A Finding groups the later calls of a method that would have gone differently in the same way.
-type Finding struct {
-	Kind    undo.Kind `json:"kind"`
-	Method  string    `json:"method"`
-	Count   int       `json:"count"`
-	Indexes []uint64  `json:"indexes"` // of the first few
-	Example Call      `json:"example"`
-	Path    string    `json:"path,omitempty"`
-	Was     string    `json:"was,omitempty"` // the example's result
-	Is      string    `json:"is,omitempty"`  // the same without the mistake
-	Advice  string    `json:"advice"`
-}
-
-// wordings has, for each kind, what the calls did or would have done, and what the operator can do.
-var wordings = map[undo.Kind]struct{ what, advice string }{
-	undo.Fails:         {"would have failed", "undo those too, or --keep the values that they used"},
-	undo.ActsOtherwise: {"would have changed other paths, and returned something else", "undo those too, or --keep the values that they used"},
-	undo.NeedsTimer:    {"would have set a timer that does not exist", "only a method can set a timer: undo those too, or --keep the timer's object"},
-	undo.MissingTimer:  {"cancelled this timer, or set it with other arguments", "only a method can set a timer: --keep OBJECT, and repair it with its methods"},
-	undo.ChunkOnDamage: {"changed a damaged value", "if that was a repair by hand, undo it too; otherwise --keep the value"},
-	undo.BuiltIn:       {"left this built-in object different", "clients hold its jobs, tokens or keys: --keep OBJECT, and repair it with its methods"},
-
-	undo.OtherPaths:  {"would have changed other paths", "the replay's changes replace theirs; --keep a counter of ids, or a list that only grows"},
-	undo.OtherValue:  {"would have stored something else", "the value is rewritten; --keep it if clients rely on it, as on an invoice"},
-	undo.OtherResult: {"would have returned something else", "their callers are not told; if the results are ids, --keep their counter"},
-	undo.OtherEvents: {"would have emitted other events", "no event is sent again, so subscribers must reload"},
-	undo.NoTimer:     {"would not have set a timer", "it is cancelled, or its changes are undone; --keep its object to let it stand"},
-	undo.Repeats:     {"would repeat the mistake", "if those were duplicates of it, undo them too"},
-	undo.Declined:    {"changed nothing, but would have returned something else", "they stay without effect"},
-	undo.Failed:      {"failed because of the mistake", "they are not repeated"},
 }
 
 func newCall(logged history.Logged) Call {
@@ -92,33 +67,36 @@ func (c Call) String() string {
 	return fmt.Sprintf("%d  %s  %s  %s", c.Index, time.UnixMilli(c.Clock).UTC().Format("2006-01-02T15:04:05.000Z"), c.Who(), c.Text)
 }
 
-func newFinding(f *undo.Finding) Finding {
-	out := Finding{Kind: f.Kind, Method: f.Method, Count: f.Count, Indexes: f.Indexes, Example: newCall(f.Example)}
-	out.Advice = strings.Replace(wordings[f.Kind].advice, "OBJECT", f.Object, 1)
-	if places, err := shell.ChangedPlaces([]command.Changed{{Path: f.Path}}); err == nil {
-		out.Path = places[0].Path
-	}
-	if f.Is != nil {
-		out.Was, out.Is = shell.ResultTexts(f.Was, f.Is)
-	}
-	return out
-}
-
 func (u *run) printf(format string, args ...any) {
 	u.Bar.Clear()
 	fmt.Fprintf(u.Out, format+"\n", args...)
 }
 
+// listedMax is the highest number of undone commands that get a line each.
+const listedMax = 20
+
 func (u *run) showMistake() {
-	for _, logged := range u.mistake.Commands {
+	commands := u.mistake.Commands
+	listed := len(commands) <= listedMax || len(u.mistake.Imports) > 0
+	if !listed {
+		u.printf("undoing %d commands, from index %d to %d", len(commands), commands[0].Index, commands[len(commands)-1].Index)
+	}
+	for _, logged := range commands {
 		m := Mistake{Call: newCall(logged)}
-		u.printf("undoing %s", m.Call)
+		if listed {
+			u.printf("undoing %s", m.Call)
+		}
 		for _, rows := range u.mistake.Imports {
 			if rows.First == logged.Index {
 				m.Import = &Range{rows.First, rows.Last}
 				u.printf("  and the other rows of its import, from index %d to %d", rows.First, rows.Last)
 			}
 		}
+		u.report.Mistakes = append(u.report.Mistakes, m)
+	}
+	for i, selection := range u.Selections {
+		m := Mistake{Call: newCall(u.mistake.Selected[i]), Range: &Range{selection.From, selection.To}}
+		u.printf("undoing the calls in %s, beginning with\n  %s", tty.Harmless(selection.String()), m.Call)
 		u.report.Mistakes = append(u.report.Mistakes, m)
 	}
 	const othersMax = 10 // the latest ones are shown
@@ -134,9 +112,29 @@ func (u *run) showMistake() {
 	}
 }
 
+// showLeftOut sums up the undone calls, unless showMistake has listed them.
+func (u *run) showLeftOut() {
+	if len(u.Selections) > 0 || len(u.mistake.Commands) > listedMax {
+		u.showCounts(u.replay.LeftOut, "call", "to undo")
+	}
+	if n := u.replay.PassedOver; n > 0 {
+		u.printf("passed over: %s", tty.Count(n, "failed or retried call"))
+	}
+}
+
+// showCounts prints a line such as "subs:renew: 2 timers restored" for each method.
+func (u *run) showCounts(byMethod map[string]int, noun, what string) {
+	for _, method := range slices.Sorted(maps.Keys(byMethod)) {
+		u.printf("  %s: %s %s", tty.Harmless(method), tty.Count(byMethod[method], noun), what)
+	}
+}
+
 func (u *run) showChanges(plan *undo.Plan) {
 	if n := u.replay.Duplicates; n > 0 {
 		u.printf("also left out: %s that had no effect", tty.Count(n, "identical call"))
+	}
+	if n := u.replay.Reruns; n > 0 {
+		u.printf("taking effect now: %s that had none", tty.Count(n, "later call"))
 	}
 	if plan.Empty() {
 		return
@@ -145,46 +143,8 @@ func (u *run) showChanges(plan *undo.Plan) {
 	for _, line := range plan.Summary() {
 		u.printf("%s", line)
 	}
-	if n := len(plan.Timers); n > 0 {
-		u.printf("  %s cancelled", tty.Count(n, "timer"))
-	}
-}
-
-// showDifferences shows those that it has not shown yet.
-func (u *run) showDifferences() {
-	for _, f := range u.replay.Findings[u.shown:] {
-		if !f.Kind.Blocks() {
-			u.showFinding("difference", newFinding(f))
-		}
-	}
-	u.shown = len(u.replay.Findings)
-}
-
-func (u *run) showBlocks(blocks []*undo.Finding) {
-	for _, block := range blocks {
-		f := newFinding(block)
-		u.showFinding("blocked", f)
-		u.report.Blocks = append(u.report.Blocks, f)
-	}
-}
-
-func (u *run) showFinding(verdict string, f Finding) {
-	u.printf("%s: %s: %s %s", verdict, f.Method, tty.Count(f.Count, "call"), wordings[f.Kind].what)
-	u.printf("  %s", f.Example)
-	if f.Path != "" {
-		u.printf("    at  %s", f.Path)
-	}
-	if f.Was != f.Is {
-		u.printf("    was %s\n    is  %s", f.Was, f.Is)
-	}
-	if f.Count > 1 && (f.Kind.Blocks() || f.Kind == undo.Repeats) { // the advice is to name them
-		more := ""
-		if f.Count > len(f.Indexes) {
-			more = " ..."
-		}
-		u.printf("  indexes: %s%s", strings.Trim(fmt.Sprint(f.Indexes), "[]"), more)
-	}
-	u.printf("  %s", f.Advice)
+	u.showCounts(plan.Cancelled.ByMethod, "timer", "cancelled")
+	u.showCounts(plan.Restored.ByMethod, "timer", "restored")
 }
 
 // completeReport adds the replay's findings.
@@ -193,9 +153,12 @@ func (u *run) completeReport() {
 		return
 	}
 	u.report.Duplicates = u.replay.Duplicates
+	u.report.Reruns = u.replay.Reruns
+	u.report.Undone = u.replay.LeftOut
+	u.report.PassedOver = u.replay.PassedOver
 	for _, f := range u.replay.Findings {
 		if !f.Kind.Blocks() {
-			u.report.Differences = append(u.report.Differences, newFinding(f))
+			u.report.Differences = append(u.report.Differences, u.newFinding(f))
 		}
 	}
 }
@@ -204,22 +167,30 @@ func (u *run) completeReport() {
 func (u *run) showOutcome(plan *undo.Plan) error {
 	u.showDifferences()
 	what := tty.Count(plan.Values, "value")
-	if n := len(plan.Timers); n > 0 {
+	if n := plan.Timers(); n > 0 {
 		what += " and " + tty.Count(n, "timer")
 	}
+	u.report.Stays = plan.Stays
+	stays := ""
+	if len(plan.Stays) > 0 {
+		stays = "; the mistake's effect on " + tty.Harmless(strings.Join(plan.Stays, ", ")) + " stays"
+	}
 	switch {
+	case plan.Empty() && stays != "":
+		u.printf("nothing to undo at index %d%s", plan.Index, stays)
 	case plan.Empty():
 		u.printf("nothing to undo: at index %d, the objects are as they would be without it", plan.Index)
 	case u.DryRun:
-		u.printf("would repair %s\ndry run: nothing was changed", what)
+		u.printf("would repair %s%s\ndry run: nothing was changed", what, stays)
 	default:
-		u.printf("repaired %s at index %d", what, u.report.Index)
+		u.printf("repaired %s at index %d%s", what, u.report.Index, stays)
 	}
 	if !u.AllChanges {
 		return nil
 	}
 	changes, err := shell.ChangedPlaces(plan.Changes())
 	u.report.Changes = append([]shell.ChangedPlace{}, changes...)
-	u.report.Timers = append([]int64{}, plan.Timers...)
+	u.report.Timers = append([]int64{}, plan.Cancelled.IDs...)
+	u.report.Restored = append([]int64{}, plan.Restored.IDs...)
 	return err
 }

@@ -30,6 +30,8 @@ type Options struct {
 	undo.Request
 	Data   string // the data directory of a running node
 	DryRun bool
+	// OtherFlags has the flags that are not part of the Request, for the commands that the report advises.
+	OtherFlags []string
 	// Confirm is called at most once, after the differences have been written to Out. It returns nil to
 	// accept them, and those that arise until the repair.
 	Confirm func() error
@@ -52,6 +54,7 @@ type run struct {
 	mistake *undo.Mistake
 	replay  *undo.Replay
 	log     *history.Follower
+	now     int64 // the cluster's time at the last readClock, in milliseconds
 
 	report    Report
 	shown     int // the number of the replay's findings that Out has received
@@ -84,13 +87,17 @@ func Run(ctx context.Context, c *client.Client, o Options) (*Report, error) {
 // repair returns the plan that it has applied, or that needed not be.
 func (u *run) repair(ctx context.Context) (*undo.Plan, error) {
 	// This fails without the permission, which would otherwise show only after the replay.
-	if _, err := u.client.ExecLuaDryRun(ctx, "return"); err != nil {
+	if err := u.readClock(ctx); err != nil {
 		return nil, err
 	}
 	if err := u.startReplay(ctx); err != nil {
 		return nil, err
 	}
 	if err := u.catchUp(ctx); err != nil {
+		return nil, err
+	}
+	u.showLeftOut()
+	if err := u.readClock(ctx); err != nil {
 		return nil, err
 	}
 	plan, err := u.plan()
@@ -125,9 +132,9 @@ const commandBytesMax = 63 << 20
 
 // plan returns the repair for the state that the replay has reached.
 func (u *run) plan() (*undo.Plan, error) {
-	plan, err := u.replay.Plan()
+	plan, err := u.replay.Plan(u.now)
 	if err == nil && len(plan.Source)+len(plan.Args) > commandBytesMax {
-		return nil, fmt.Errorf("the repair has %s, which no log entry can hold; use 'syncsh load --at'", tty.Size(uint64(len(plan.Args))))
+		return nil, fmt.Errorf("the repair has %s, which no log entry can hold; %s", tty.Size(uint64(len(plan.Args))), undo.UseLoad)
 	}
 	return plan, err
 }

@@ -2,6 +2,7 @@ package history
 
 import (
 	"context"
+	"slices"
 
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/raft"
@@ -14,6 +15,12 @@ type Logged struct {
 	Command []byte
 }
 
+// Clone returns a copy that shares no memory with l.
+func (l Logged) Clone() Logged {
+	l.Command = slices.Clone(l.Command)
+	return l
+}
+
 // CommandAt returns the command at an index.
 func (p *Past) CommandAt(index uint64) (Logged, error) {
 	e, err := p.entryWith(index)
@@ -24,6 +31,37 @@ func (p *Past) CommandAt(index uint64) (Logged, error) {
 		return Logged{}, missing("index %d is an entry of the cluster's own, and not a command", index)
 	}
 	return Logged{Index: index, Clock: clockOf(e), Command: commandOf(e, raft.Index(index))}, nil
+}
+
+// Commands visits the commands from one index to another, both included, until visit returns false.
+// It fails unless the log has both indexes, and at a gap. A command is valid only during its visit.
+func (p *Past) Commands(ctx context.Context, from, to uint64, visit func(Logged) bool) error {
+	for _, index := range []uint64{from, to} {
+		if _, err := p.entryWith(index); err != nil {
+			return err
+		}
+	}
+	last := raft.Index(from - 1)
+	err := p.files.Entries(last, func(e raft.Entry, _ bool) error {
+		if e.First() > last+1 {
+			return p.gap(last, e)
+		}
+		last = e.Index
+		if e.Kind == raft.EntryBatch {
+			batch, _ := command.ReadBatch(e.Data, e.Span) // a malformed batch has no commands
+			for i, cmd := range batch.Commands() {
+				index := uint64(e.First()) + uint64(i)
+				if from <= index && index <= to && !visit(Logged{Index: index, Clock: batch.Clock, Command: cmd}) {
+					return errEnough
+				}
+			}
+		}
+		if uint64(last) >= to {
+			return errEnough
+		}
+		return ctx.Err()
+	})
+	return ignore(err, errEnough)
 }
 
 // entryWith returns the entry that contains an index.

@@ -91,14 +91,22 @@ func (w *chunkWriter) step(depth int, key lua.LValue) {
 	w.steps = appendKey(codec.AppendInt(w.steps, int64(depth)), key)
 }
 
-// chunk returns the source and the arguments that run the steps directly after an index.
-func (w *chunkWriter) chunk(name command.Undo, planned uint64, timers []int64) (source string, args []byte) {
-	args = command.AppendUndo(codec.AppendArrayLen(nil, 5), name)
-	args = codec.AppendUints(args, planned, uint64(w.count))
+// chunk returns the source and the arguments that run the steps, and change a plan's timers, directly
+// after its index.
+func (w *chunkWriter) chunk(name command.Undo, p *Plan) (source string, args []byte) {
+	count := command.UndoArgs
+	if len(p.restored) > 0 {
+		count++
+	}
+	args = command.AppendUndo(codec.AppendArrayLen(nil, count), name)
+	args = codec.AppendUints(args, p.Index, uint64(w.count))
 	args = append(codec.AppendArrayLen(args, 3*w.count), w.steps...)
-	args = codec.AppendArrayLen(args, len(timers))
-	for _, id := range timers {
+	args = codec.AppendArrayLen(args, len(p.Cancelled.IDs))
+	for _, id := range p.Cancelled.IDs {
 		args = codec.AppendInt(args, id)
+	}
+	if len(p.restored) > 0 {
+		args = command.AppendRestoredTimers(args, p.restored)
 	}
 	return command.UndoSource(w.objects), args
 }

@@ -10,6 +10,8 @@ import (
 // followDeploy follows a deploy that has succeeded. From a bad deploy until its fix, the ideal machine
 // has the fix's version of the scripts that both of them changed.
 func (r *Replay) followDeploy(s *step) error {
+	clear(r.builtIns)
+	r.noteMethods()
 	before := r.scripts
 	r.scripts = r.real.Machine().Setup().Scripts()
 	changed := slices.DeleteFunc(slices.Clone(r.scripts), func(script command.Script) bool { return slices.Contains(before, script) })

@@ -16,9 +16,11 @@ const (
 	Fails         Kind = "fails"
 	ActsOtherwise Kind = "acts_otherwise" // it changes other paths, and also returns something else
 	NeedsTimer    Kind = "needs_timer"    // it sets a timer that does not exist
-	MissingTimer  Kind = "missing_timer"  // it has cancelled a timer that is needed, or set it with other arguments
+	MissingTimer  Kind = "missing_timer"  // it has cancelled a timer that can't be restored, or set it with other arguments
 	ChunkOnDamage Kind = "chunk"          // it is a chunk that has changed a damaged value, perhaps to repair it
 	BuiltIn       Kind = "built_in"       // it leaves an object different that is never rewritten
+	Ambiguous     Kind = "ambiguous"      // it repeats an undone call and changed nothing, but would now take effect
+	EmptyPop      Kind = "empty_pop"      // it is a built-in pop that found nothing, but would now remove a value
 )
 
 // These kinds are differences, which the operator may accept.
@@ -31,11 +33,12 @@ const (
 	Repeats     Kind = "repeats"  // it is identical to the mistake, and does what the mistake did
 	Declined    Kind = "declined" // it changed nothing, and stays without effect
 	Failed      Kind = "failed"   // it failed only because of the mistake, and stays failed
+	Stays       Kind = "stays"    // it is undone, but what it did to a kept object stays
 )
 
 // Blocks reports whether findings of this kind forbid the undo.
 func (k Kind) Blocks() bool {
-	return slices.Contains([]Kind{Fails, ActsOtherwise, NeedsTimer, MissingTimer, ChunkOnDamage, BuiltIn}, k)
+	return slices.Contains([]Kind{Fails, ActsOtherwise, NeedsTimer, MissingTimer, ChunkOnDamage, BuiltIn, Ambiguous, EmptyPop}, k)
 }
 
 // indexesMax limits the indexes that a Finding lists.
@@ -48,7 +51,7 @@ type Finding struct {
 	Count   int
 	Indexes []uint64 // of the first few
 
-	Example history.Logged
+	Example Example
 	Object  string // the one that the example concerns, if any
 	Was, Is []byte // its encoded results, really and without the mistake; nil if they don't matter
 	Path    []byte // the encoded path at which it differs, if any
@@ -56,7 +59,13 @@ type Finding struct {
 	last uint64 // the index that was counted last
 }
 
-func newFinding(kind Kind, method, object string, example history.Logged) *Finding {
+// An Example is a command that a report shows.
+type Example struct {
+	history.Logged
+	Timer []byte // for a tick, the encoded call of the timer that it fired
+}
+
+func newFinding(kind Kind, method, object string, example Example) *Finding {
 	return &Finding{Kind: kind, Method: method, Count: 1, Indexes: []uint64{example.Index}, Example: example, Object: object, last: example.Index}
 }
 
@@ -65,14 +74,7 @@ func (r *Replay) find(kind Kind, s *step, is []byte, p path) { r.add(r.describe(
 
 // describe returns the finding for one step.
 func (r *Replay) describe(kind Kind, s *step, is []byte, p path) *Finding {
-	method := s.Kind.String()
-	switch {
-	case s.Kind.Deploys():
-		method = command.Deploy.String()
-	case s.Method != "":
-		method = cmp.Or(r.real.Outline().Prototype(s.Object), s.Object) + ":" + s.Method
-	}
-	f := newFinding(kind, method, s.Object, s.logged())
+	f := newFinding(kind, r.methodOf(s), s.Object, s.example())
 	if is != nil {
 		f.Was, f.Is = s.real.Result, is
 	}
@@ -80,6 +82,27 @@ func (r *Replay) describe(kind Kind, s *step, is []byte, p path) *Finding {
 		f.Object, f.Path = p[0].String(), encodePath(p)
 	}
 	return f
+}
+
+// methodOf returns a step's prototype:method, or else its kind of command.
+func (r *Replay) methodOf(s *step) string {
+	switch {
+	case s.Kind.Deploys():
+		return command.Deploy.String()
+	case s.Method != "":
+		return r.qualified(s.Object, s.Method)
+	}
+	return s.Kind.String()
+}
+
+// qualified returns prototype:method.
+func (r *Replay) qualified(object, method string) string {
+	return cmp.Or(r.real.Outline().Prototype(object), object) + ":" + method
+}
+
+// findTimer records that a step differs in setting a timer.
+func (r *Replay) findTimer(kind Kind, s *step, timer command.TimerSet) {
+	r.add(newFinding(kind, r.methodOf(s), timer.Object, s.example()))
 }
 
 func (r *Replay) add(f *Finding) { r.Findings = merged(r.Findings, f) }

@@ -25,7 +25,7 @@ func (r *Replay) runAndJudge(s *step, run func() *luafsm.Effect) error {
 		r.find(Fails, s, is, nil)
 		return nil
 	}
-	if s.Kind == command.Exec {
+	if s.Kind == command.Exec && !s.meant {
 		p := overwritten
 		if p == nil {
 			p = r.firstDiffering(slices.Concat(s.real.Writes, s.ideal.Writes))
@@ -38,16 +38,19 @@ func (r *Replay) runAndJudge(s *step, run func() *luafsm.Effect) error {
 	onlyReal, onlyIdeal := without(s.real.Writes, s.ideal.Writes), without(s.ideal.Writes, s.real.Writes)
 	otherPath := r.firstDiffering(slices.Concat(onlyReal, onlyIdeal))
 	otherResult := !bytes.Equal(s.real.Result, is)
-	if otherPath != nil && otherResult { // it does something else than its caller was told
-		r.find(ActsOtherwise, s, is, otherPath)
+	switch {
+	case s.meant:
+	case otherPath != nil && otherResult && !r.isSetter(s) && !slices.Contains(r.mistake.name.Rerun, r.methodOf(s)):
+		r.find(ActsOtherwise, s, is, otherPath) // it does something else than its caller was told
 		return nil
-	}
-	if len(onlyIdeal) > 0 && r.leftOut[r.hash(s)] {
+	case len(onlyIdeal) > 0 && r.leftOut[r.hash(s)]:
 		r.find(Repeats, s, nil, onlyIdeal[0])
-	} else if otherPath != nil {
+	case otherPath != nil && !r.isSetter(s):
 		r.find(OtherPaths, s, nil, otherPath)
-	} else if p := r.firstDiffering(added); p != nil {
-		r.find(OtherValue, s, nil, p)
+	default:
+		if p := r.firstDiffering(added); p != nil {
+			r.find(OtherValue, s, nil, p)
+		}
 	}
 	if otherResult {
 		r.find(OtherResult, s, is, nil)
@@ -55,8 +58,11 @@ func (r *Replay) runAndJudge(s *step, run func() *luafsm.Effect) error {
 	if s.real.Events != s.ideal.Events {
 		r.find(OtherEvents, s, nil, nil)
 	}
-	if slices.ContainsFunc(setBy(s.real), r.isSurplus) {
-		r.find(NoTimer, s, nil, nil)
+	for _, id := range setBy(s.real) {
+		if r.isSurplus(id) {
+			r.findTimer(NoTimer, s, r.timers[id].real)
+			break
+		}
 	}
 	return nil
 }

@@ -17,14 +17,15 @@ func (r *Replay) keepsObject(name string) bool {
 // keep copies to the ideal machine whatever is kept at or below a path that either machine has written.
 func (r *Replay) keep(written path) error {
 	for _, kept := range r.mistake.keep {
-		var err error
-		switch {
-		case hasPrefix(written, kept.Path):
-			err = r.copyReal(written)
-		case hasPrefix(kept.Path, written):
-			err = r.copyReal(kept.Path)
+		p := written
+		if hasPrefix(kept.Path, written) {
+			p = kept.Path
 		}
-		if err != nil {
+		if !hasPrefix(p, kept.Path) || !r.differs(p) {
+			continue
+		}
+		r.keptDamage[kept.Text] = true
+		if err := r.copyReal(p); err != nil {
 			return fmt.Errorf("--keep %s: %w", kept.Text, err)
 		}
 	}
@@ -33,9 +34,6 @@ func (r *Replay) keep(written path) error {
 
 // copyReal gives a path its real value on the ideal machine, if the table above it exists there.
 func (r *Replay) copyReal(p path) error {
-	if !r.differs(p) {
-		return nil
-	}
 	last := len(p) - 1
 	above, keys := p[:last], p[last:]
 	if last == 0 { // an object's table can't be replaced, only its fields

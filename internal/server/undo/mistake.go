@@ -1,6 +1,7 @@
 package undo
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -11,15 +12,20 @@ import (
 	"github.com/syncsh/syncsh/internal/server/history"
 )
 
-// useLoad ends the refusals for which a load would serve.
-const useLoad = "'syncsh load --at' can put objects back, but discards their later calls"
+// UseLoad ends the refusals for which a load would serve.
+const UseLoad = "'syncsh load --at' can put objects back, but discards all later calls to them"
 
 // A Request holds the arguments of "syncsh undo".
 type Request struct {
-	Indexes []uint64
-	Import  bool   // an index of an imported row stands for all rows of its import
-	Fix     uint64 // the deploy that has corrected the deploys in Indexes, or 0
-	Keep    []Kept
+	Indexes    []uint64
+	Selections []command.Selection
+	Import     bool   // an index of an imported row stands for all rows of its import
+	Fix        uint64 // the deploy that has corrected the deploys in Indexes, or 0
+	Keep       []Kept
+
+	// Rerun and Skip list methods as prototype:method, or "exec" for chunks. They say whether ambiguous calls
+	// take effect, for which Skip has precedence. Rerun also accepts calls that would act otherwise.
+	Rerun, Skip []string
 }
 
 // Kept is a path that stays as it really is.
@@ -31,18 +37,20 @@ type Kept struct {
 // A Mistake is a Request whose commands have been found in the log.
 type Mistake struct {
 	Commands []history.Logged // in the order of the log; an import is represented by its first row
+	Selected []history.Logged // the first call of each selection
 	Imports  []history.Import
 	// OtherImports are those into the same methods, which may be resumed parts of Imports.
 	OtherImports []history.Import
 
 	name  command.Undo
+	first history.Logged
 	fixed []command.Script // the scripts of the deploy that has corrected it
 	keep  []Kept
 }
 
 // Find looks up the commands of a request, and checks that they are of a kind that can be undone.
 func Find(ctx context.Context, logs *history.Past, r Request) (*Mistake, error) {
-	m := &Mistake{keep: r.Keep, name: command.Undo{Indexes: slices.Clone(r.Indexes), Fix: r.Fix}}
+	m := &Mistake{keep: r.Keep, name: command.Undo{Indexes: slices.Clone(r.Indexes), Selections: r.Selections, Fix: r.Fix, Rerun: r.Rerun, Skip: r.Skip}}
 	for _, kept := range r.Keep {
 		m.name.Keep = append(m.name.Keep, kept.Text)
 	}
@@ -53,22 +61,22 @@ func Find(ctx context.Context, logs *history.Past, r Request) (*Mistake, error) 
 	}
 	slices.Sort(m.name.Indexes)
 	m.name.Indexes = slices.Compact(m.name.Indexes)
-	hasDeploy := false
-	for _, index := range m.name.Indexes {
-		logged, c, err := commandAt(logs, index)
+	hasDeploy, err := m.findCommands(ctx, logs)
+	if err != nil {
+		return nil, err
+	}
+	for _, selection := range r.Selections {
+		first, err := firstSelected(ctx, logs, selection)
 		if err != nil {
 			return nil, err
 		}
-		if err := checkKind(index, &c, r.Fix); err != nil {
-			return nil, err
-		}
-		hasDeploy = hasDeploy || c.Kind.Deploys()
-		m.Commands = append(m.Commands, logged)
+		m.Selected = append(m.Selected, first)
 	}
+	m.first = slices.MinFunc(slices.Concat(m.Commands, m.Selected), func(a, b history.Logged) int { return cmp.Compare(a.Index, b.Index) })
 	if r.Fix == 0 {
 		return m, nil
 	}
-	_, fix, err := commandAt(logs, r.Fix)
+	fix, err := commandAt(logs, r.Fix)
 	switch {
 	case err != nil:
 		return nil, err
@@ -81,16 +89,51 @@ func Find(ctx context.Context, logs *history.Past, r Request) (*Mistake, error) 
 	return m, nil
 }
 
-func commandAt(logs *history.Past, index uint64) (history.Logged, command.Command, error) {
+// findCommands looks up the indexes of the mistake in one pass, and reports whether one is a deploy.
+func (m *Mistake) findCommands(ctx context.Context, logs *history.Past) (hasDeploy bool, err error) {
+	indexes := m.name.Indexes
+	if len(indexes) == 0 {
+		return false, nil
+	}
+	err = logs.Commands(ctx, indexes[0], indexes[len(indexes)-1], func(logged history.Logged) bool {
+		if m.names(logged.Index) {
+			m.Commands = append(m.Commands, logged.Clone())
+		}
+		return true
+	})
+	if err != nil {
+		return false, err
+	}
+	for i, index := range indexes {
+		if i >= len(m.Commands) || m.Commands[i].Index != index {
+			return false, fmt.Errorf("index %d is an entry of the cluster's own, and not a command", index)
+		}
+		c, err := decode(m.Commands[i])
+		if err != nil {
+			return false, err
+		}
+		if err := checkKind(index, &c, m.name.Fix); err != nil {
+			return false, err
+		}
+		hasDeploy = hasDeploy || c.Kind.Deploys()
+	}
+	return hasDeploy, nil
+}
+
+func commandAt(logs *history.Past, index uint64) (command.Command, error) {
 	logged, err := logs.CommandAt(index)
 	if err != nil {
-		return logged, command.Command{}, err
+		return command.Command{}, err
 	}
+	return decode(logged)
+}
+
+func decode(logged history.Logged) (command.Command, error) {
 	c, err := command.Decode(logged.Command)
 	if err != nil {
-		return logged, c, fmt.Errorf("the command at index %d is unreadable: %w", index, err)
+		return c, fmt.Errorf("the command at index %d is unreadable: %w", logged.Index, err)
 	}
-	return logged, c, nil
+	return c, nil
 }
 
 func checkKind(index uint64, c *command.Command, fix uint64) error {
@@ -104,7 +147,7 @@ func checkKind(index uint64, c *command.Command, fix uint64) error {
 	case c.Kind == command.Create:
 		return fmt.Errorf("index %d created %s, which 'syncsh drop' reverses", index, c.Object)
 	case c.Kind == command.Drop, c.Kind == command.DropAll, c.Kind == command.Load:
-		return fmt.Errorf("index %d is a %s, which can't be undone; use 'syncsh load --at' to put the objects back", index, c.Kind)
+		return fmt.Errorf("index %d is a %s, which can't be undone; %s", index, c.Kind, UseLoad)
 	case c.Kind == command.Tick:
 		return fmt.Errorf("index %d fired a timer or ran a migration step; undo the call or deploy that started it", index)
 	}
@@ -118,7 +161,7 @@ func (m *Mistake) findImports(ctx context.Context, logs *history.Past) error {
 		return err
 	}
 	for i, index := range m.name.Indexes {
-		_, c, err := commandAt(logs, index)
+		c, err := commandAt(logs, index)
 		if err != nil {
 			return err
 		}
@@ -146,37 +189,37 @@ func (m *Mistake) findImports(ctx context.Context, logs *history.Past) error {
 	return nil
 }
 
+// Name returns the request as the log will record it.
+func (m *Mistake) Name() command.Undo { return m.name }
+
 // First returns the lowest index of the mistake.
-func (m *Mistake) First() uint64 { return m.name.Indexes[0] }
+func (m *Mistake) First() uint64 { return m.first.Index }
 
 // Last returns the highest index that the request names.
-func (m *Mistake) Last() uint64 { return max(slices.Max(m.name.Indexes), m.name.Fix) }
+func (m *Mistake) Last() uint64 {
+	last := m.name.Fix
+	for _, index := range m.name.Indexes {
+		last = max(last, index)
+	}
+	for _, selection := range m.name.Selections {
+		last = max(last, selection.To)
+	}
+	return last
+}
 
-func (m *Mistake) names(index uint64) bool {
-	_, found := slices.BinarySearch(m.name.Indexes, index)
+func (m *Mistake) names(index uint64) bool { return hasIndex(m.name.Indexes, index) }
+
+func hasIndex(ascending []uint64, index uint64) bool {
+	_, found := slices.BinarySearch(ascending, index)
 	return found
 }
 
-func (m *Mistake) imported(c *command.Command) bool {
-	return slices.ContainsFunc(m.Imports, func(own history.Import) bool { return own.Has(c) })
-}
-
-// checkCovers returns an error unless the mistake includes that of an earlier undo. The replay leaves out
-// that undo, whose values were computed from the real state, and would otherwise bring its mistake back.
-func (m *Mistake) checkCovers(index uint64, earlier command.Undo) error {
-	if earlier.Fix != 0 && m.name.Fix != 0 && earlier.Fix != m.name.Fix {
-		return fmt.Errorf("index %d is an undo with another --fix, and a replay can have only one; %s", index, useLoad)
+// importOf reports whether c is a row of an undone import, and returns the index of its first row.
+func (m *Mistake) importOf(c *command.Command) (first uint64, imported bool) {
+	for _, own := range m.Imports {
+		if own.Has(c) {
+			return own.First, true
+		}
 	}
-	covered := includes(m.name.Indexes, earlier.Indexes) && includes(m.name.Imports, earlier.Imports)
-	if !slices.Equal(m.name.Indexes, earlier.Indexes) { // repeating an undo may change what it keeps
-		covered = covered && includes(m.name.Keep, earlier.Keep)
-	}
-	if !covered {
-		return fmt.Errorf("index %d is an earlier undo, which can't be replayed; add its arguments to this one: %s", index, earlier.Arguments())
-	}
-	return nil
-}
-
-func includes[T comparable](all, some []T) bool {
-	return !slices.ContainsFunc(some, func(v T) bool { return !slices.Contains(all, v) })
+	return 0, false
 }

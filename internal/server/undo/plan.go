@@ -1,6 +1,7 @@
 package undo
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -19,22 +20,42 @@ type Plan struct {
 	Index  uint64
 	Source string
 	Args   []byte
-	Values int     // the number of paths that it sets
-	Timers []int64 // those that it cancels
+	Values int      // the number of paths that it sets
+	Stays  []string // the kept paths that the mistake has affected
 
-	replay  *Replay
-	paths   []path
-	objects []string
+	Cancelled, Restored Timers
+
+	replay   *Replay
+	paths    []path
+	objects  []string
+	restored []command.RestoredTimer
 }
 
+// Timers lists the timers that a plan cancels, or those that it restores.
+type Timers struct {
+	IDs      []int64
+	ByMethod map[string]int // their numbers, by prototype:method
+}
+
+func (t *Timers) add(id int64, method string) {
+	if t.ByMethod == nil {
+		t.ByMethod = map[string]int{}
+	}
+	t.IDs = append(t.IDs, id)
+	t.ByMethod[method]++
+}
+
+// Timers returns the number of timers that the plan cancels or restores.
+func (p *Plan) Timers() int { return len(p.Cancelled.IDs) + len(p.Restored.IDs) }
+
 // Empty reports whether there is nothing to undo.
-func (p *Plan) Empty() bool { return p.Values == 0 && len(p.Timers) == 0 }
+func (p *Plan) Empty() bool { return p.Values == 0 && p.Timers() == 0 }
 
 // BlockedError is returned when later commands depend on the mistake.
 type BlockedError struct{ Blocks []*Finding }
 
 func (e *BlockedError) Error() string {
-	return "the undo is blocked; if no way out suits, " + useLoad
+	return "the undo is blocked; if no way out suits, " + UseLoad
 }
 
 // Compare finds the paths at which the machines differ. Plan does so too, and is quick if Compare
@@ -47,17 +68,26 @@ func (r *Replay) Compare() {
 
 // Plan returns the chunk that makes the real objects equal to the ideal ones. It tries the chunk on the
 // real machine, so it fails if the cluster would refuse it. The replay must have passed the whole mistake.
-func (r *Replay) Plan() (*Plan, error) {
-	if err := r.checkKept(); err != nil {
+//
+// now is a recent time of the cluster, in milliseconds. The log's own clock stands still while it is idle.
+func (r *Replay) Plan(now int64) (*Plan, error) {
+	if err := cmp.Or(r.checkMethods(), r.checkLeftOut(), r.checkKept(), r.checkContradictions()); err != nil {
 		return nil, err
 	}
 	r.Compare()
 	p := &Plan{Index: r.Index(), replay: r, paths: r.damaged.appendPaths(nil, nil)}
 	p.Values = len(p.paths)
-	if blocks := r.blocks(); len(blocks) > 0 {
+	missing := r.planTimers(p, max(now, r.real.Machine().Clock()))
+	if blocks := r.blocks(missing); len(blocks) > 0 {
 		return nil, &BlockedError{blocks}
 	}
-	p.Timers = slices.Sorted(maps.Keys(r.timers))
+	if len(p.restored) > 0 && r.real.Machine().Version() < command.RestoredTimersSince {
+		return nil, errors.New(command.NeedsUpgrade("restoring a cancelled timer", command.RestoredTimersSince))
+	}
+	p.Stays = slices.Sorted(maps.Keys(r.keptDamage))
+	if p.Empty() && len(p.Stays) > 0 && !r.Undone {
+		return nil, fmt.Errorf("--keep covers all of the damage, so the mistake stays in effect; repair %s by calling methods", strings.Join(p.Stays, ", "))
+	}
 	var w chunkWriter
 	for _, changed := range p.paths {
 		if len(changed) == 1 {
@@ -68,23 +98,19 @@ func (r *Replay) Plan() (*Plan, error) {
 		}
 	}
 	p.objects = w.objects
-	p.Source, p.Args = w.chunk(r.mistake.name, p.Index, p.Timers)
+	p.Source, p.Args = w.chunk(r.mistake.name, p)
 	return p, r.try(p)
 }
 
 // blocks returns the findings that forbid a plan now. The comparison must be up to date.
-func (r *Replay) blocks() []*Finding {
-	var unresolved []*Finding // a later command may still resolve these
+func (r *Replay) blocks(missingTimers []*Finding) []*Finding {
+	unresolved := missingTimers // a later command may still resolve these
 	objects := map[string]bool{}
 	for name := range r.damaged.below {
 		objects[name.String()] = true
 	}
-	for _, id := range slices.Sorted(maps.Keys(r.timers)) {
-		if d := r.timers[id]; d.ideal.ID != 0 {
-			unresolved = merged(unresolved, missingTimer(d))
-		} else {
-			objects[d.real.Object] = true
-		}
+	for _, d := range r.timers {
+		objects[cmp.Or(d.real.Object, d.ideal.Object)] = true
 	}
 	rewritable := map[string]bool{} // by prototype
 	for _, name := range slices.Sorted(maps.Keys(objects)) {
@@ -97,7 +123,7 @@ func (r *Replay) blocks() []*Finding {
 		}
 		cause, known := r.diverged[name]
 		if !known { // only its timers differ
-			cause = r.mistake.Commands[0]
+			cause = Example{Logged: r.mistake.first}
 		}
 		unresolved = append(unresolved, newFinding(BuiltIn, name, name, cause))
 	}
@@ -109,7 +135,7 @@ func (r *Replay) errOtherObject(name string) error {
 	if r.real.Machine().Has(name) {
 		return fmt.Errorf("%s would not exist without the mistake, and an undo can't drop an object; drop it first", name)
 	}
-	return fmt.Errorf("%s would exist without the mistake, and an undo can't create an object; %s", name, useLoad)
+	return fmt.Errorf("%s would exist without the mistake, and an undo can't create an object; %s", name, UseLoad)
 }
 
 // try runs a plan on the real machine, and rolls it back.
@@ -140,7 +166,7 @@ func ExplainRejection(err error) error {
 }
 
 func tooLarge(reason string) error {
-	return fmt.Errorf("the repair does not fit in one transaction: %s; otherwise %s", reason, useLoad)
+	return fmt.Errorf("the repair does not fit in one transaction: %s; otherwise %s", reason, UseLoad)
 }
 
 // Summary describes the changes per object, in indented lines. It takes time in proportion to the size
@@ -156,15 +182,19 @@ func (p *Plan) Summary() []string {
 func (p *Plan) Changes() []command.Changed {
 	changes := make([]command.Changed, len(p.paths))
 	for i, changed := range p.paths {
-		changes[i] = command.Changed{Path: encodePath(changed), Old: seen(valueAt(p.replay.real, changed)), New: seen(valueAt(p.replay.ideal, changed))}
+		changes[i] = command.Changed{
+			Path: encodePath(changed),
+			Old:  seen(valueAt(p.replay.real, changed), state.Limits{}),
+			New:  seen(valueAt(p.replay.ideal, changed), state.Limits{}),
+		}
 	}
 	return changes
 }
 
-func seen(v lua.LValue) command.Seen {
+func seen(v lua.LValue, limits state.Limits) command.Seen {
 	if v == lua.LNil {
 		return command.Seen{}
 	}
-	encoded, err := state.AppendValue(nil, nil, v, state.Limits{})
+	encoded, err := state.AppendValue(nil, nil, v, limits)
 	return command.Seen{Value: encoded, TooLarge: err != nil}
 }

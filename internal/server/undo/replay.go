@@ -16,10 +16,16 @@ import (
 type Replay struct {
 	// Findings describes the later commands that would have gone differently. It only grows.
 	Findings []*Finding
-	// Duplicates counts the calls that were identical to the mistake, came from the same user and
-	// changed nothing. They are left out too, since they would otherwise make the mistake again.
+	// LeftOut counts the undone calls by prototype:method.
+	LeftOut map[string]int
+	// PassedOver counts the calls of the mistake that had failed, or were retries.
+	PassedOver int
+	// Duplicates counts the calls that were identical to an undone one, came from the same user,
+	// changed nothing, and stay without effect.
 	Duplicates int
-	// Undone is set once the replay has passed an undo of the same indexes.
+	// Reruns counts the calls that changed nothing, and take effect because of Request.Rerun.
+	Reruns int
+	// Undone is set once the replay has passed an undo of the same mistake.
 	Undone bool
 
 	mistake     *Mistake
@@ -29,52 +35,76 @@ type Replay struct {
 	written  pathSet                   // includes every path that either has written since
 	writes   int                       // the number of those writes
 	timers   map[int64]timerDifference // exactly the timers in which they differ
-	diverged map[string]history.Logged // for each object, the first command that left it different
+	diverged map[string]Example        // for each object, the first command that left it different
 	heldUp   map[int64]*Finding        // the timers that only the mistake keeps from running, in case they never do
 
-	leftOut   map[uint64]bool // hashes of the mistake's calls and chunks
-	originals map[sent]bool   // those of which a later one may be a duplicate
-	seed      maphash.Seed
+	keptDamage map[string]bool // the kept paths that the mistake has affected, in Lua notation
+
+	selected   []uint64              // the ascending indexes of the calls in the mistake's selections
+	requests   map[request]bool      // the undone calls, apart from imported rows
+	ownTimers  map[int64]bool        // the timers that undone calls have set, directly or through other timers
+	footprints map[string]*Footprint // by object
+	leftOut    map[uint64]bool       // the mistake's calls and chunks, by hash
+	originals  map[uint64]original   // the same by hashWithSender
+	seed       maphash.Seed
+
+	answers        []answer
+	contradictions map[string]error // the verdicts of checkAnswers, by the earlier undo's mistake
+	unknownMethods []string         // those of Request.Rerun and Request.Skip that no script has defined so far
 
 	scripts   []command.Script          // those that are really deployed
 	corrected map[string]command.Script // by name, those that the ideal machine has in advance
-}
-
-// sent identifies a call or chunk, and who made it. The same call from another user is a request of
-// its own.
-type sent struct {
-	hash     uint64
-	user, as string
+	builtIns  map[string]string         // the results of builtIn since the last deploy, by prototype
 }
 
 // A step is a command of the log, and what it did on each machine.
 type step struct {
 	command.Command
-	encoded []byte
-	real    *luafsm.Effect
-	ideal   *luafsm.Effect // nil if it was left out
+	encoded   []byte
+	real      *luafsm.Effect
+	ideal     *luafsm.Effect // nil if it was left out
+	timerArgs []byte         // of the timer that a tick has fired
+	meant     bool           // it changed nothing, and the operator has said that it should take effect
+	copied    []byte         // of encoded, which is valid only during the step
 }
 
-func (s *step) logged() history.Logged {
-	return history.Logged{Index: s.real.Index, Clock: s.real.Clock, Command: slices.Clone(s.encoded)}
+func (s *step) example() Example {
+	if s.copied == nil {
+		s.copied = slices.Clone(s.encoded)
+	}
+	e := Example{Logged: history.Logged{Index: s.real.Index, Clock: s.real.Clock, Command: s.copied}}
+	if s.Kind == command.Tick && s.Method != "" {
+		e.Timer = command.AppendCall(nil, 0, 0, s.Object, s.Method, s.timerArgs)
+	}
+	return e
 }
 
 // NewReplay takes over two machines with the same state, from before the mistake.
 func NewReplay(real, ideal *luafsm.Machine, mistake *Mistake) *Replay {
-	return &Replay{
-		mistake:   mistake,
-		real:      luafsm.NewTracer(real),
-		ideal:     luafsm.NewTracer(ideal),
-		written:   pathSet{whole: true}, // so that no write is remembered until the first comparison
-		timers:    map[int64]timerDifference{},
-		diverged:  map[string]history.Logged{},
-		heldUp:    map[int64]*Finding{},
-		leftOut:   map[uint64]bool{},
-		originals: map[sent]bool{},
-		seed:      maphash.MakeSeed(),
-		scripts:   real.Setup().Scripts(),
-		corrected: map[string]command.Script{},
+	r := &Replay{
+		LeftOut:        map[string]int{},
+		mistake:        mistake,
+		real:           luafsm.NewTracer(real),
+		ideal:          luafsm.NewTracer(ideal),
+		written:        pathSet{whole: true}, // so that no write is remembered until the first comparison
+		timers:         map[int64]timerDifference{},
+		diverged:       map[string]Example{},
+		heldUp:         map[int64]*Finding{},
+		leftOut:        map[uint64]bool{},
+		originals:      map[uint64]original{},
+		keptDamage:     map[string]bool{},
+		requests:       map[request]bool{},
+		ownTimers:      map[int64]bool{},
+		footprints:     map[string]*Footprint{},
+		contradictions: map[string]error{},
+		unknownMethods: slices.Concat(mistake.name.Rerun, mistake.name.Skip),
+		seed:           maphash.MakeSeed(),
+		scripts:        real.Setup().Scripts(),
+		corrected:      map[string]command.Script{},
+		builtIns:       map[string]string{},
 	}
+	r.noteMethods()
+	return r
 }
 
 // Index returns the last index that was applied.
@@ -134,34 +164,25 @@ func (r *Replay) follow(s *step) error {
 	ran := s.real.Ran || s.Kind == command.Upgrade
 	succeeded := ran && command.Succeeded(s.real.Result)
 	earlier, isUndo := s.Undo()
-	imported := r.mistake.imported(&s.Command)
-	named := r.mistake.names(index)
+	_, imported := r.mistake.importOf(&s.Command)
+	undone := r.selects(s) || imported || r.mistake.names(index)
 	switch {
-	case !succeeded && (named && !imported || index == r.mistake.name.Fix):
-		return fmt.Errorf("the command at index %d had no effect: it failed, or was a retry of an earlier one", index)
-	case !ran, s.Kind == command.Open:
+	case !succeeded && index == r.mistake.name.Fix:
+		return errNoEffect(index)
+	case !succeeded && undone:
+		return r.passOver(s)
+	case !ran, s.Kind == command.Open, !succeeded && isUndo:
 		return nil
 	case s.Kind == command.Tick:
 		return r.followTick(s)
 	case !succeeded:
-		if !imported && !isUndo {
-			r.followFailure(s)
-		}
-		return nil
+		return r.followFailure(s)
 	case s.Kind.Deploys():
 		return r.followDeploy(s)
-	case named, imported:
-		r.leftOut[r.hash(s)] = true
-		if !imported { // a corrected import has the rows that were right again, and means them
-			r.originals[r.sent(s)] = true
-		}
-		return r.settle(s)
+	case undone:
+		return r.leaveOut(s)
 	case isUndo && index > r.mistake.First():
-		if err := r.mistake.checkCovers(index, earlier); err != nil {
-			return err
-		}
-		r.Undone = r.Undone || slices.Equal(earlier.Indexes, r.mistake.name.Indexes)
-		return r.settle(s)
+		return r.followUndo(s, earlier)
 	case s.Kind == command.Call, s.Kind == command.Exec:
 		return r.followCall(s)
 	}
@@ -172,11 +193,11 @@ func (r *Replay) follow(s *step) error {
 func (r *Replay) followCall(s *step) error {
 	rerun := r.rerunning(s, outsideSession(s.encoded))
 	if changedNothing(s.real) {
-		if r.originals[r.sent(s)] {
-			r.Duplicates++
-			return nil
+		result := r.ideal.Try(rerun)
+		if r.isAmbiguous(s) {
+			return r.followAmbiguous(s, rerun, result)
 		}
-		if result := r.ideal.Try(rerun); !slices.Equal(result, s.real.Result) { // its caller was told that nothing happened
+		if !slices.Equal(result, s.real.Result) && !r.isSetter(s) { // its caller was told that nothing happened
 			r.find(Declined, s, result, nil)
 			return nil
 		}
@@ -184,19 +205,22 @@ func (r *Replay) followCall(s *step) error {
 	return r.runAndJudge(s, rerun)
 }
 
-// followFailure reports a call or chunk that has failed only because of the mistake. It stays failed.
-func (r *Replay) followFailure(s *step) {
+// followFailure reports a call or chunk that has failed only because of the mistake. It stays failed,
+// unless it repeats an undone one: a method may reject what it has already done.
+func (r *Replay) followFailure(s *step) error {
 	if s.Kind != command.Call && s.Kind != command.Exec {
-		return
+		return nil
 	}
-	result := r.ideal.Try(r.rerunning(s, outsideSession(s.encoded)))
-	switch {
-	case !command.Succeeded(result):
-	case r.originals[r.sent(s)]:
-		r.Duplicates++
-	default:
-		r.find(Failed, s, result, nil)
+	rerun := r.rerunning(s, outsideSession(s.encoded))
+	result := r.ideal.Try(rerun)
+	if !command.Succeeded(result) {
+		return nil
 	}
+	if _, repeats := r.originals[r.hashWithSender(s)]; repeats {
+		return r.followAmbiguous(s, rerun, result)
+	}
+	r.find(Failed, s, result, nil)
+	return nil
 }
 
 // followAdministration follows a command that changes the set of objects, or the configuration.
@@ -205,7 +229,7 @@ func (r *Replay) followAdministration(s *step) error {
 	switch s.Kind {
 	case command.Load:
 		if s.CommitsLoad() {
-			return fmt.Errorf("index %d is a load, and the calls before a load can't be replayed past it; %s", s.real.Index, useLoad)
+			return fmt.Errorf("index %d is a load, and the calls before a load can't be replayed past it; %s", s.real.Index, UseLoad)
 		}
 		return nil
 	case command.Drop, command.DropAll:
@@ -255,7 +279,7 @@ func (r *Replay) settle(s *step) error {
 		r.written.add(p)
 		object := p[0].String()
 		if _, known := r.diverged[object]; !known && r.differs(p) {
-			r.diverged[object] = s.logged()
+			r.diverged[object] = s.example()
 		}
 	}
 	r.writes += len(written)
@@ -273,7 +297,7 @@ func (r *Replay) checkMigrations(index uint64) error {
 	running, halted := r.real.Machine().Migrations()
 	wouldRun, wouldHalt := r.ideal.Machine().Migrations()
 	if running+wouldRun > 0 || halted != wouldHalt {
-		return fmt.Errorf("a stepwise migration is in progress at index %d, and can't be replayed; %s", index, useLoad)
+		return fmt.Errorf("a stepwise migration is in progress at index %d, and can't be replayed; %s", index, UseLoad)
 	}
 	return nil
 }
@@ -283,7 +307,10 @@ func (r *Replay) hash(s *step) uint64 {
 	return maphash.Comparable(r.seed, [...]string{s.Object, s.Method, s.Source, string(s.Args)})
 }
 
-func (r *Replay) sent(s *step) sent { return sent{r.hash(s), command.UserOf(s.Login), s.As} }
+// hashWithSender also identifies who made it. The same call from another user is a request of its own.
+func (r *Replay) hashWithSender(s *step) uint64 {
+	return maphash.Comparable(r.seed, [...]string{s.Object, s.Method, s.Source, string(s.Args), command.UserOf(s.Login), s.As})
+}
 
 func changedNothing(e *luafsm.Effect) bool {
 	return len(e.Writes) == 0 && len(e.Cancelled) == 0 && e.TimerAfter == e.TimerBefore

@@ -2,21 +2,21 @@ package undo
 
 import (
 	"bytes"
+	"cmp"
 	"maps"
 	"slices"
 
 	"github.com/syncsh/syncsh/internal/command"
-	"github.com/syncsh/syncsh/internal/server/history"
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// A chunk can cancel a timer, but can't set one. So every timer that the ideal machine needs must
-// really exist, under the same id.
+// A repair can cancel a timer, and restore one that was cancelled, but can't issue an id. So every timer
+// that the ideal machine needs must really have been set, under the same id.
 
 // A timerDifference is a timer that only one machine has, or that has other arguments on each.
 type timerDifference struct {
 	real, ideal command.TimerSet // the ID is 0 on the machine that lacks it
-	cause       history.Logged   // set if the ideal machine has it
+	cause       Example          // set if the ideal machine has it
 	failed      bool             // the ideal machine has it as a failed timer
 }
 
@@ -26,9 +26,13 @@ func (r *Replay) followTick(s *step) error {
 	delete(r.heldUp, id)
 	timer, _ := r.ideal.Timer(id)
 	if timer.ID == 0 {
+		s.fires(r.timers[id].real)
+		if r.ownTimers[id] {
+			r.noteFootprints(s)
+		}
 		return r.settle(s)
 	}
-	s.Object, s.Method = timer.Object, timer.Method
+	s.fires(timer)
 	refire := func() *luafsm.Effect { return r.ideal.Refire(s.real) }
 	remaining, stored := r.real.Timer(id)
 	parked := remaining.ID != 0 && !stored // it waits for its method or for the quota, and will fire again
@@ -55,6 +59,13 @@ func (r *Replay) followTick(s *step) error {
 		r.ideal.RemoveTimer(id) // in case it has failed
 		return effect
 	})
+}
+
+// fires gives a tick the method and arguments of its timer.
+func (s *step) fires(timer command.TimerSet) {
+	s.Object = timer.Object
+	s.Method = timer.Method
+	s.timerArgs = timer.Args
 }
 
 // followResolution follows an operator's command that has retried or discarded failed timers. Running it
@@ -84,12 +95,19 @@ func (r *Replay) settleTimers(s *step) {
 			continue
 		}
 		r.ideal.RemoveTimer(id)
-		if !r.keepsObject(own.Object) {
-			r.find(NeedsTimer, s, nil, nil)
+		if r.keepsObject(own.Object) {
+			r.keptDamage[own.Object] = true
+		} else {
+			r.findTimer(NeedsTimer, s, own)
 		}
 	}
 	touched := slices.Concat(touchedBy(s.real), touchedBy(s.ideal))
 	switch s.Kind {
+	case command.Exec:
+		restored, _ := command.RestoredTimers([]byte(s.Source), s.Args) // a chunk with a malformed list has restored none
+		for _, timer := range restored {
+			touched = append(touched, int64(timer.ID))
+		}
 	case command.Drop, command.DropAll, command.Timers, command.TimersAfter:
 		touched = slices.Concat(r.real.TimerIDs(), r.ideal.TimerIDs(), slices.Sorted(maps.Keys(r.timers)), slices.Sorted(maps.Keys(r.heldUp)))
 	}
@@ -135,17 +153,21 @@ func (r *Replay) compareTimer(id int64, s *step) {
 		delete(r.heldUp, id)
 	}
 	evicted := real.ID == 0 && failed && !isKnown && !slices.Contains(s.real.Cancelled, id)
+	equal := real.ID == ideal.ID && bytes.Equal(real.Args, ideal.Args)
 	switch {
 	case r.keepsObject(real.Object), r.keepsObject(ideal.Object):
+		if !equal && !evicted {
+			r.keptDamage[cmp.Or(real.Object, ideal.Object)] = true
+		}
 		r.ideal.CopyTimer(id, r.real)
-	case real.ID == ideal.ID && bytes.Equal(real.Args, ideal.Args):
+	case equal:
 	case evicted: // only the real machine evicts failed timers
 	case ideal.ID == 0:
 		r.timers[id] = timerDifference{real: real}
 	case isKnown && known.ideal.ID != 0:
 		r.timers[id] = timerDifference{real, ideal, known.cause, failed}
 	default:
-		r.timers[id] = timerDifference{real, ideal, s.logged(), failed}
+		r.timers[id] = timerDifference{real, ideal, s.example(), failed}
 	}
 }
 
@@ -155,7 +177,26 @@ func (r *Replay) isSurplus(id int64) bool {
 	return differs && d.ideal.ID == 0
 }
 
-// missingTimer returns the finding for a timer that is needed, but was cancelled or has other arguments.
+// planTimers adds the timers to cancel and to restore to a plan, and returns the findings for those that
+// can't be repaired. An overdue timer is among them, since the calls after its deadline ran without it.
+func (r *Replay) planTimers(p *Plan, clock int64) (missing []*Finding) {
+	for _, id := range slices.Sorted(maps.Keys(r.timers)) {
+		d := r.timers[id]
+		timer, pending := r.ideal.Restorable(id)
+		switch {
+		case d.ideal.ID == 0:
+			p.Cancelled.add(id, r.qualified(d.real.Object, d.real.Method))
+		case d.real.ID == 0 && pending && timer.Due > clock:
+			p.Restored.add(id, r.qualified(timer.Object, timer.Method))
+			p.restored = append(p.restored, timer)
+		default:
+			missing = merged(missing, missingTimer(d))
+		}
+	}
+	return missing
+}
+
+// missingTimer returns the finding for a timer that is needed, but can't be restored or has other arguments.
 func missingTimer(d timerDifference) *Finding {
 	return newFinding(MissingTimer, d.ideal.Object+":"+d.ideal.Method, d.ideal.Object, d.cause)
 }

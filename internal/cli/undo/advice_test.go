@@ -1,0 +1,321 @@
+package undo
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/test/cluster"
+)
+
+const club = `
+local Club = object "club"
+function Club:init() self.members, self.journal, self.paid, self.tickets, self.cents, self.issued = {}, {}, {}, {}, 0, 0 end
+function Club.replicated:grant(who) self.members[who] = true end
+function Club.replicated:admit(who)
+  if self.members[who] then return false end
+  self:grant(who)
+  return true
+end
+function Club.replicated:enrol(who) assert(self:admit(who), "already a member") end
+function Club.replicated:book(id, n)
+  if self.paid[id] or self.cents + n < 0 then return false end
+  self.paid[id], self.cents = true, self.cents + n
+  table.insert(self.journal, n)
+  return self.cents
+end
+function Club.replicated:ticket(who)
+  self.issued = self.issued + 1
+  self.tickets["t" .. self.issued] = who
+  return self.issued
+end
+function Club.replicated:notify() if self.cents > 0 then queue:put(self.cents) end end
+function Club.replicated:notify_soon() after(1, "notify") end
+function Club.query:names()
+  local names = ""
+  for who in pairs(self.members) do names = names .. who end
+  return names
+end
+`
+
+func (s *scene) deployClub() {
+	cluster.DeployBuiltins(s.t, s.client, "queue")
+	s.deploy("club.lua", club)
+}
+
+// accepting returns the options of an undo with --yes.
+func (s *scene) accepting(indexes ...uint64) Options {
+	o := s.options(indexes...)
+	o.Confirm = accept
+	return o
+}
+
+// callEach calls a method once for each letter, and returns the indexes. The calls may fail.
+func (s *scene) callEach(method, letters string) (indexes []uint64) {
+	for _, letter := range letters {
+		index, _ := s.send(s.encodeCall(method, string(letter)))
+		indexes = append(indexes, index)
+	}
+	return indexes
+}
+
+// choose runs an undo that must be blocked, and returns the options of the only printed command that ends in a flag.
+func (s *scene) choose(o Options, flag string) Options {
+	s.t.Helper()
+	var methods []string
+	for _, block := range s.expectRefusal(o, "blocked").Blocks {
+		for _, choice := range block.Choices {
+			if words := strings.Fields(choice.Command); words[len(words)-2] == flag {
+				methods = append(methods, words[len(words)-1])
+			}
+		}
+	}
+	if len(methods) != 1 {
+		s.t.Fatalf("%s is advised for %q, expected one method", flag, methods)
+	}
+	if flag == "--rerun" {
+		o.Rerun = append(o.Rerun, methods[0])
+	} else {
+		o.Skip = append(o.Skip, methods[0])
+	}
+	return o
+}
+
+// expectAdvice runs an undo that must have one block, and checks what its advice says and does not say.
+func (s *scene) expectAdvice(o Options, block, says, omits string) Finding {
+	s.t.Helper()
+	blocks := s.expectRefusal(o, "blocked").Blocks
+	s.expectFindings(blocks, block)
+	if advice := blocks[0].Advice; !strings.Contains(advice, says) || strings.Contains(advice, omits) {
+		s.t.Errorf("the advice is %q, expected %q and not %q", advice, says, omits)
+	}
+	return blocks[0]
+}
+
+// A job runs twice with lists that overlap. However its method treats a repetition, the operator decides on the overlap.
+func TestRepeatedRun(t *testing.T) {
+	for flag, want := range map[string]string{"--rerun": `"bcd"`, "--skip": `"d"`} {
+		tell(t, []story{{flag, func(s *scene) {
+			s.deployClub()
+			for _, method := range []string{"grant", "admit", "enrol"} {
+				s.must(s.client.Create(s.t.Context(), method, "club"))
+				o := s.accepting(s.callEach(method+":"+method, "abc")...)
+				s.callEach(method+":"+method, "bcd")
+				o = s.choose(o, flag)
+				if report := s.mustUndo(o); report.Reruns+report.Duplicates != 2 {
+					s.t.Errorf("%d reruns and %d duplicates, expected 2 in all", report.Reruns, report.Duplicates)
+				}
+				s.mustUndo(o)
+				s.expect(method+":names()", want)
+			}
+		}}})
+	}
+}
+
+func TestRerunAndSkip(t *testing.T) {
+	tell(t, []story{
+		{"decide on a corrected import", func(s *scene) {
+			cluster.DeployBuiltins(s.t, s.client, "dict")
+			importRows := func(rope int) uint64 {
+				opened, err := s.client.Exec(s.t.Context(), client.OpPropose, client.Linearizable, command.AppendOpenOrdered(nil))
+				s.must(err)
+				s.mustSend(command.AppendIn(nil, s.encodeCall("dict:set", "glue", 5), command.OpenedSession(opened), 1, 0))
+				return s.mustSend(command.AppendIn(nil, s.encodeCall("dict:set", "rope", rope), command.OpenedSession(opened), 2, 0))
+			}
+			o := s.accepting(importRows(700))
+			o.Import = true
+			importRows(7)
+			s.mustUndo(s.choose(o, "--rerun"))
+			s.expect("dict", `{"count":2,"data":{"glue":5,"rope":7}}`)
+		}},
+		{"decide on a repeated chunk", func(s *scene) {
+			o := s.accepting(s.exec("bank.cents.ann = 1"), s.exec("bank.cents.bob = 2"))
+			s.exec("bank.cents.ann = 1")
+			s.mustUndo(s.choose(o, "--rerun"))
+			s.expect("bank.cents", `{"ann":1,"bob":1000}`)
+		}},
+		{"decide on a pop that found nothing", func(s *scene) {
+			cluster.DeployBuiltins(s.t, s.client, "dict")
+			for flag, want := range map[string]string{"--rerun": `{"b":2}`, "--skip": `{"a":1,"b":2}`} {
+				s.call("dict:reset", map[string]any{"a": 1, "b": 2})
+				o := s.accepting(s.call("dict:clear"))
+				s.call("dict:pop", "a", 1) // the default hides that it would find something
+				s.mustUndo(s.choose(o, flag))
+				s.expect("dict.data", want)
+			}
+		}},
+		{"are not needed for setters, or for a pop that finds nothing either way", func(s *scene) {
+			cluster.DeployBuiltins(s.t, s.client, "dict", "kv", "leaderboard")
+			s.exec(`for _, o in ipairs({dict, kv, leaderboard}) do o:set("a", 1) o:set("b", 2) o:set("c", 3) end`)
+			bad := s.exec(`dict:clear() kv:pop("a") kv:pop("b") leaderboard:remove("a") leaderboard:set("b", 900)`)
+			s.call("dict:set", "a", 7)
+			s.call("dict:set", "c", nil)
+			s.call("dict:pop", "z")
+			s.call("kv:set", "a", 7)
+			s.call("leaderboard:add", "a", 7)
+			s.call("leaderboard:best", "b", 5)
+			s.mustUndo(s.accepting(bad))
+			s.expect("{dict, kv.data, leaderboard:top()}", `[{"count":2,"data":{"a":7,"b":2}},{"a":7,"b":2,"c":3},[["a",8],["b",5],["c",3]]]`)
+		}},
+		{"rewrite a journal, and revive neither a duplicate nor a declined call", func(s *scene) {
+			s.deployClub()
+			s.call("club:book", "p1", 100)
+			o := s.accepting(s.call("club:book", "p2", -90))
+			s.call("club:book", "p2", -90)
+			s.call("club:book", "p3", -50)
+			s.call("club:book", "p4", 7)
+			s.mustUndo(s.choose(o, "--rerun"))
+			s.expect("{club.cents, club.journal}", "[107,[100,7]]")
+		}},
+		{"combine for a journal with duplicates", func(s *scene) {
+			s.deployClub()
+			o := s.accepting(s.call("club:book", "p1", 500), s.call("club:book", "p2", 600))
+			s.call("club:book", "p2", 600)
+			s.call("club:book", "p3", 7)
+			s.choose(o, "--rerun") // it is offered only with its meaning for the duplicate
+			s.mustUndo(s.choose(s.choose(o, "--skip"), "--rerun"))
+			s.expect("{club.cents, club.journal}", "[7,[7]]")
+		}},
+		{"can't reverse the answers of an earlier undo", func(s *scene) {
+			s.deployClub()
+			corrected := s.callEach("club:grant", "ab")
+			s.callEach("club:grant", "b")
+			single := s.call("club:grant", "x")
+			duplicate := s.call("club:grant", "x")
+			s.mustUndo(s.accepting(single))
+			o := s.choose(s.accepting(append(corrected, single)...), "--rerun")
+			s.expectRefusal(o, fmt.Sprint("add their indexes: ", duplicate))
+			o.Indexes = append(o.Indexes, duplicate)
+			o.Indexes = append(o.Indexes, s.call("club:grant", "y"))
+			last := s.call("club:grant", "z")
+			s.mustUndo(o)
+			s.expect("club:names()", `"bz"`)
+
+			o = s.accepting(append(o.Indexes, last)...)
+			s.expectRefusal(s.choose(o, "--skip"), "pass --rerun club:grant instead")
+			s.mustUndo(s.choose(o, "--rerun"))
+			s.expect("club:names()", `"b"`)
+		}},
+		{"take only a prototype's replicated methods", func(s *scene) {
+			o := s.accepting(s.call("bank:add", "ann", 1))
+			s.deployClub()
+			s.must(s.client.Create(s.t.Context(), "chess", "club"))
+			for _, method := range []string{"club:grnat", "grant", "club:names", "chess:grant", ""} {
+				o.Skip = []string{method}
+				s.expectRefusal(o, "unknown method")
+			}
+			o.Skip = []string{"club:grant"}
+			s.mustUndo(o)
+		}},
+	})
+}
+
+// The advice for each other kind of block leads to the right data, or to a refusal.
+func TestAdvice(t *testing.T) {
+	tell(t, []story{
+		{"for a call that would fail", func(s *scene) {
+			o := s.accepting(s.call("bank:add", "ann", 500))
+			s.call("bank:spend", "ann", 1200)
+			o.Rerun = []string{"bank:spend"}
+			o.Indexes = append(o.Indexes, s.expectAdvice(o, "fails bank:spend", "undo those too", "--keep").Indexes...)
+			s.mustUndo(o)
+			s.expect("bank.cents.ann", "1000")
+		}},
+		{"for a timer that would fail", func(s *scene) {
+			bad := s.call("bank:add", "ann", 500)
+			setter := s.call("bank:later", "a", 1, "spend", "ann", 1200)
+			time.Sleep(2 * time.Second)
+			block := s.expectAdvice(s.accepting(bad), "fails bank:spend", "undo the call that set it", "--keep")
+			if line := block.Example.String(); !strings.HasSuffix(line, `timer  bank:spend("ann", 1200)`) {
+				s.t.Errorf("the timer is shown as %s", line)
+			}
+			s.mustUndo(s.accepting(bad, setter))
+			s.expect("bank.cents.ann", "1000")
+		}},
+		{"for ids from a counter", func(s *scene) {
+			s.deployClub()
+			o := s.options(s.call("club:ticket", "stray"))
+			s.call("club:ticket", "ann")
+			s.expectAdvice(o, "acts_otherwise club:ticket", "--keep the field", "--keep club")
+			o.Keep = keep("club.issued")
+			s.mustUndo(o)
+			s.expect("club.tickets", `{"t2":"ann"}`)
+		}},
+		{"for a chunk on the damage", func(s *scene) {
+			const doubling = "bank.cents.ann = 2 * bank.cents.ann"
+			o := s.accepting(s.call("bank:add", "ann", 500))
+			s.exec(doubling)
+			o.Indexes = append(o.Indexes, s.expectAdvice(o, "chunk exec", "run it again afterwards", "--keep").Indexes...)
+			s.mustUndo(o)
+			s.exec(doubling)
+			s.expect("bank.cents.ann", "2000")
+		}},
+		{"for a timer that was never set", func(s *scene) {
+			o := s.accepting(s.exec("bank.cents.ann = 0"))
+			s.call("bank:remind", "ann")
+			o.Indexes = append(o.Indexes, s.expectAdvice(o, "needs_timer bank:remind", "make them again", "--keep").Indexes...)
+			s.mustUndo(o)
+			s.call("bank:remind", "ann")
+			time.Sleep(101 * time.Second)
+			s.expect("{bank.cents.ann, bank.calls}", "[1001,1]")
+		}},
+		{"for an overdue timer, although the log has been idle since", func(s *scene) {
+			s.call("bank:later", "a", 2, "add", "ann", 5)
+			o := s.accepting(s.exec("cancel(bank.holds.a)"))
+			time.Sleep(3 * time.Second)
+			s.expectAdvice(o, "missing_timer bank:add", "repair bank with its methods", "--keep")
+			o.Keep = keep("bank")
+			s.expectRefusal(o, "covers all of the damage")
+		}},
+		{"for a deposit in a ledger", func(s *scene) {
+			cluster.DeployBuiltins(s.t, s.client, "ledger")
+			s.call("ledger:open", "ann")
+			o := s.accepting(s.call("ledger:deposit", "ann", 5000, "k1"))
+			block := s.expectAdvice(o, "built_in ledger", "withdraw a deposit", "--keep")
+			if len(block.Writers) != 1 || !strings.Contains(fmt.Sprint(block.Writers[0].Wrote), "ann = 5000") {
+				s.t.Errorf("the report lists %#v", block.Writers)
+			}
+			o.Keep = keep("ledger")
+			s.expectRefusal(o, "covers all of the damage")
+			s.call("ledger:withdraw", "ann", 5000, "k2")
+			s.expect(`ledger:balance("ann")`, "0")
+		}},
+		{"for the job of an undone call, or of its timer", func(s *scene) {
+			s.deployClub()
+			for _, method := range []string{"notify", "notify_soon"} {
+				o := s.options(s.exec(`club:book("p1", 500) club:` + method + "()"))
+				time.Sleep(2 * time.Second)
+				s.expectAdvice(o, "built_in queue", "ack the wrong ones", "--keep")
+				s.exec("queue:ack(queue:reserve().receipt)")
+				var out strings.Builder
+				o.Keep = keep("queue")
+				o.Out = &out
+				s.expectDifference(o, "stays queue")
+				if !strings.HasSuffix(out.String(), "the mistake's effect on queue stays\n") {
+					s.t.Errorf("the report does not end with what stays:\n%s", &out)
+				}
+				s.mustUndo(o)
+				s.expect("{club.cents, (queue:qsize())}", "[0,0]")
+			}
+		}},
+		{"for the job of a later call", func(s *scene) {
+			s.deployClub()
+			o := s.accepting(s.call("club:book", "p1", 500))
+			s.call("club:notify")
+			s.expectAdvice(o, "built_in queue", "--keep queue", "--rerun")
+			o.Keep = keep("queue")
+			if report := s.mustUndo(o); fmt.Sprint(report.Stays) != "[queue]" {
+				s.t.Errorf("%q stay, expected the queue", report.Stays)
+			}
+			s.expect("{club.cents, (queue:qsize())}", "[0,1]")
+		}},
+		{"for the cancelled timer of a lock", func(s *scene) {
+			cluster.DeployBuiltins(s.t, s.client, "lock")
+			s.call("lock:try_acquire", "door", "ann", 60)
+			s.expectAdvice(s.accepting(s.exec("assert(cancel(1))")), "built_in lock", "release", "--keep")
+		}},
+	})
+}

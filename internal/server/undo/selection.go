@@ -1,0 +1,72 @@
+package undo
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/server/history"
+)
+
+// A selection is never turned into a list of indexes. Find only looks for its first call, and the
+// replay tests each later command as it passes.
+
+// traits holds what the filters of a selection look at.
+type traits struct {
+	user, as       string
+	object, method string
+}
+
+func traitsOf(c *command.Command) traits {
+	return traits{command.UserOf(c.Login), c.As, c.Object, c.Method}
+}
+
+// selectedBy reports whether a command with these traits at an index is in one of the selections.
+func (t traits) selectedBy(selections []command.Selection, index uint64) bool {
+	return slices.ContainsFunc(selections, func(s command.Selection) bool {
+		return s.From <= index && index <= s.To &&
+			(s.By == "" || s.By == t.user || s.By == t.as) &&
+			(s.Method == "" || s.Method == t.object+":"+t.method)
+	})
+}
+
+// isSelectable reports whether a command is a call, or a chunk other than an undo.
+func isSelectable(c *command.Command) bool {
+	_, isUndo := c.Undo()
+	return c.Kind == command.Call || c.Kind == command.Exec && !isUndo
+}
+
+// firstSelected returns the first call of a selection. The whole range must be in the log: if it reached
+// into the future, repeating the undo would take back more.
+func firstSelected(ctx context.Context, logs *history.Past, s command.Selection) (first history.Logged, err error) {
+	err = logs.Commands(ctx, s.From, s.To, func(logged history.Logged) bool {
+		c, err := command.Decode(logged.Command)
+		if err != nil || !isSelectable(&c) || !traitsOf(&c).selectedBy([]command.Selection{s}, logged.Index) {
+			return true
+		}
+		first = logged.Clone()
+		return false
+	})
+	if err == nil && first.Index == 0 {
+		err = fmt.Errorf("no call matches %s; 'syncsh log cat' shows each call's user and object", s)
+	}
+	return first, err
+}
+
+// contains reports whether a selection has every call that another can have.
+func contains(outer, inner command.Selection) bool {
+	return outer.From <= inner.From && inner.To <= outer.To &&
+		(outer.By == "" || outer.By == inner.By) &&
+		(outer.Method == "" || outer.Method == inner.Method)
+}
+
+// selects reports whether the mistake's selections include a step, and remembers that.
+func (r *Replay) selects(s *step) bool {
+	index := s.real.Index
+	if !traitsOf(&s.Command).selectedBy(r.mistake.name.Selections, index) || !isSelectable(&s.Command) {
+		return false
+	}
+	r.selected = append(r.selected, index)
+	return true
+}
