@@ -160,6 +160,16 @@ func TestRerunAndSkip(t *testing.T) {
 			s.mustUndo(s.accepting(bad))
 			s.expect("{dict, kv.data, leaderboard:top()}", `[{"count":2,"data":{"a":7,"b":2}},{"a":7,"b":2,"c":3},[["a",8],["b",5],["c",3]]]`)
 		}},
+		{"are not needed for a put among keys with a ttl", func(s *scene) {
+			cluster.DeployBuiltins(s.t, s.client, "kv")
+			s.exec(`kv:put("a", 1, 5) kv:put("b", 2, 5)`)
+			o := s.accepting(s.callEach("kv:pop", "ab")...)
+			s.call("kv:put", "a", 7, 60)
+			s.mustUndo(o)
+			s.expect("kv.data", `{"a":7,"b":2}`)
+			time.Sleep(6 * time.Second)
+			s.expect("{kv.data, kv:len()}", `[{"a":7},1]`)
+		}},
 		{"rewrite a journal, and revive neither a duplicate nor a declined call", func(s *scene) {
 			s.deployClub()
 			s.call("club:book", "p1", 100)
