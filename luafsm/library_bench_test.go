@@ -8,7 +8,7 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// BenchmarkLibrary measures the state machine's CPU time for the life of one lock, job or bucket, among
+// BenchmarkLibrary measures the state machine's CPU time for the life of one key, lock, job or bucket, among
 // 50,000 others. make compare measures the whole node.
 func BenchmarkLibrary(b *testing.B) {
 	const count, perEntry = 50_000, 250
@@ -21,6 +21,10 @@ func BenchmarkLibrary(b *testing.B) {
 		setup  []byte
 		steps  []step
 	}{
+		{"kv", nil, []step{
+			func(i int) []byte { return call("kv", "put", fmt.Sprint("user:", i), "a value", 1) },
+			func(int) []byte { return command.AppendTick(nil) },
+		}},
 		{"lock", nil, []step{
 			func(i int) []byte { return call("lock", "try_acquire", fmt.Sprint("job:", i), "worker", 3000) },
 			func(i int) []byte { return call("lock", "release", fmt.Sprint("job:", i), "worker") },
@@ -52,7 +56,7 @@ func BenchmarkLibrary(b *testing.B) {
 				began := cpuTime()
 				for i := 0; i < len(commands); i += perEntry {
 					if i%count == 0 {
-						r.clock += 2000 // the buckets are full again
+						r.clock += 2000 // the keys have expired, and the buckets are full again
 					}
 					if res := r.apply(commands[i : i+perEntry]...)[0]; res.Code != command.CodeOK {
 						b.Fatal(show(res))

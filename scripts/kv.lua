@@ -15,7 +15,7 @@ local KV = object "kv"
 local tables = require("lib.tables")
 
 local ttl_most = 1e9                         -- seconds; the longest delay of a timer
-local sweep_batch = 50                       -- keys per call; one log entry may have 256 such calls
+local sweep_batch = 20                       -- keys per call; one log entry may have 256 such calls
 local writer_batch = 5                       -- keys that a put removes while the sweep is overdue
 local long_key = 512                         -- bytes that count as one more key of a batch
 local sweep_pause = 100                      -- ms after a sweep, so that the next finds several keys
