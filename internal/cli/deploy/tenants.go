@@ -2,128 +2,101 @@ package deploy
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
-	"path/filepath"
 	"slices"
 	"strings"
 
-	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/lint"
-	"github.com/syncsh/syncsh/internal/wire"
+	"github.com/syncsh/syncsh/luafsm"
 )
 
 // A directory's file of instances may be the one that production has, a stale copy of it, or one for
 // development that only shares its name. So unless it is named, it may add instances and do nothing else.
+//
+// Leaving a file out can do harm too, since it may be half of a change. So whichever files are chosen,
+// the result is checked. Names may be computed, so both steps run the scripts' top level.
 
-// An instanceFile is a file of instances that a directory stands for, and that a deploy would change.
-type instanceFile struct {
-	path      string
-	script    command.Script
-	instances map[string]string // their prototypes, by name
+// declarations has the declarations of each object, by its name. A deploy accepts only one.
+type declarations map[string][]luafsm.Declaration
+
+func declaredBy(scripts []command.Script) (declarations, error) {
+	list, err := luafsm.Declarations(scripts)
+	byName := declarations{}
+	for _, d := range list {
+		byName[d.Object] = append(byName[d.Object], d)
+	}
+	return byName, err
 }
 
-// An executor is a cluster that also knows its earlier deploys.
-type executor interface {
-	Exec(ctx context.Context, op wire.Op, mode wire.Mode, payload []byte) (command.Result, error)
+// in returns the declaration of an object in one of the named scripts.
+func (all declarations) in(object string, scripts ...string) (luafsm.Declaration, bool) {
+	for _, d := range all[object] {
+		if slices.Contains(scripts, d.Script) {
+			return d, true
+		}
+	}
+	return luafsm.Declaration{}, false
 }
 
-// unsafeFiles returns, by path, why files of instances in the project's directories must be left out.
-func (p Project) unsafeFiles(ctx context.Context, c Describer, d *command.Description) (map[string]string, error) {
-	reasons := map[string]string{}
-	var files []instanceFile
-	for _, found := range p.inferred() {
-		script := p.Scripts[slices.Index(p.Files, found.path)]
-		if slices.Contains(d.Scripts, script) {
-			continue
-		}
-		instances, err := instancesOf(script, p.Scripts, d)
-		if err != nil {
-			if found.kind != lint.Instances { // otherwise the deploy reports the same error
-				reasons[found.path] = "its instances can't be determined"
-			}
-			continue
-		}
-		f := instanceFile{found.path, script, instances}
-		former, err := f.formerInstances(ctx, c, d)
-		if err != nil {
-			return nil, err
-		}
-		if len(former) > 0 {
-			reasons[f.path] = "it would bring back " + someOf(former) + ", which a later version took out"
-			continue
-		}
-		files = append(files, f)
-	}
-	// Leaving out one file can affect another, if an instance moves between them.
-	for known := -1; known < len(reasons); {
-		known = len(reasons)
-		planned := p.declarations(files, reasons)
-		for _, f := range files {
-			if reason := f.conflict(d, planned); reason != "" && reasons[f.path] == "" {
-				reasons[f.path] = reason
-			}
+// overlay returns the scripts that a cluster has after a deploy, in the order in which it runs them.
+func overlay(deployed, given []command.Script) []command.Script {
+	all := slices.Clone(deployed)
+	for _, s := range given {
+		if i := slices.Index(ScriptNames(all), s.Name); i >= 0 {
+			all[i] = s
+		} else {
+			all = append(all, s)
 		}
 	}
-	return reasons, nil
+	return all
 }
 
-// inferred returns the project's files of instances that were included beside a directory's scripts.
-func (p Project) inferred() (files []luaFile) {
-	for _, path := range p.Paths {
-		found, _ := luaFiles(path) // none if it is not a directory
-		best := highestRank(found)
-		for _, f := range found {
-			if f.rank() != best && slices.Contains(p.Files, f.path) && !slices.Contains(p.Paths, f.path) && !lint.DefinesObjects(f.source) {
-				files = append(files, f)
-			}
-		}
-	}
-	return files
+// A forecast says what a deploy would do to a cluster's objects.
+type forecast struct {
+	cluster       *command.Description
+	scripts       []command.Script // all that the cluster would have
+	before, after declarations
 }
 
-// declarations returns the objects and instances of each script that is still to be deployed, by its name.
-func (p Project) declarations(files []instanceFile, leftOut map[string]string) map[string]map[string]bool {
-	declared := map[string]map[string]bool{}
-	for _, s := range p.Scripts {
-		words, _ := lint.WordsOf(s.Source) // the deploy reports a syntax error
-		maps.Copy(words.Objects, words.Instances)
-		declared[s.Name] = words.Objects
-	}
-	for _, f := range files {
-		for name := range f.instances {
-			declared[f.script.Name][name] = true
+// plan completes the forecast for a deploy of the given scripts.
+func (f *forecast) plan(given []command.Script) (err error) {
+	if f.before == nil {
+		if f.before, err = declaredBy(f.cluster.Scripts); err != nil {
+			return err
 		}
 	}
-	for path := range leftOut {
-		delete(declared, filepath.Base(path))
-	}
-	return declared
+	f.scripts = overlay(f.cluster.Scripts, given)
+	f.after, err = declaredBy(f.scripts)
+	return err
 }
 
-// conflict returns what a deploy of f would do to the cluster's objects other than add some, or "".
-func (f instanceFile) conflict(d *command.Description, planned map[string]map[string]bool) string {
-	declared := map[string]bool{}
-	for _, names := range planned {
-		maps.Copy(declared, names)
+// isCreated reports whether a client, rather than a script, has created a working object.
+func (f *forecast) isCreated(o command.Object) bool { return f.before[o.Name] == nil }
+
+// disables reports whether o has methods, and would lose them.
+func (f *forecast) disables(o command.Object) bool {
+	switch {
+	case o.Script == "":
+		return false
+	case f.isCreated(o):
+		return f.after[o.Prototype] == nil
 	}
-	literal := map[string]map[string]bool{} // the instances in each deployed source
-	for _, s := range d.Scripts {
-		words, _ := lint.WordsOf(s.Source)
-		literal[s.Name] = words.Instances
-	}
+	return f.after[o.Name] == nil
+}
+
+// conflict returns what a script would do to the cluster's objects other than add some, or "".
+func (f *forecast) conflict(script string) string {
 	var lacking, colliding []string
-	for _, o := range d.Objects {
-		prototype, listed := f.instances[o.Name]
-		definition, _ := d.Object(o.Prototype)
-		created := o.Script == definition.Script && !literal[o.Script][o.Name] // by a client
-		movesHere := planned[o.Script] != nil && !planned[o.Script][o.Name] && !created
+	for _, o := range f.cluster.Objects {
+		declared, listed := f.after.in(o.Name, script)
+		staysElsewhere := o.Script != script && len(f.after[o.Name]) > 1
 		switch {
-		case !listed && o.Script == f.script.Name && !declared[o.Name]:
+		case o.Script == "": // it has no methods to lose, as after a rollback
+		case o.Script == script && f.disables(o):
 			lacking = append(lacking, o.Name)
-		case listed && (prototype != o.Prototype || o.Script != f.script.Name && !movesHere):
+		case listed && (declared.Prototype != o.Prototype || f.isCreated(o) || staysElsewhere):
 			colliding = append(colliding, o.Name)
 		}
 	}
@@ -136,96 +109,149 @@ func (f instanceFile) conflict(d *command.Description, planned map[string]map[st
 	return ""
 }
 
-// formerInstances returns the instances that f would create although a later version of it has taken them out.
-// The cluster keeps a script's previous source, and recognises older ones by their hashes.
-func (f instanceFile) formerInstances(ctx context.Context, c Describer, d *command.Description) ([]string, error) {
-	added := slices.DeleteFunc(slices.Sorted(maps.Keys(f.instances)), func(name string) bool {
-		o, _ := d.Object(name)
-		return o.Script != ""
-	})
-	_, replaces := Deployed(d, f.script.Name)
-	cluster, hasHistory := c.(executor)
-	if len(added) == 0 || !replaces || !hasHistory {
-		return nil, nil
-	}
-	outdated, err := wasReplaced(ctx, cluster, f.script)
-	if err != nil || outdated {
-		return added, err
-	}
-	previous, err := previousSource(ctx, cluster, f.script.Name)
-	if err != nil || previous.Source == "" {
-		return nil, err
-	}
-	had, _ := instancesOf(previous, d.Scripts, d) // none if its prototypes are gone
-	return slices.DeleteFunc(added, func(name string) bool { return had[name] == "" }), nil
-}
-
-// wasReplaced reports whether s was deployed once, and a later deploy has replaced it. That is what a
-// dry run of s as a new node's startup file finds out.
-func wasReplaced(ctx context.Context, c executor, s command.Script) (bool, error) {
-	result, err := c.Exec(ctx, wire.OpCheck, wire.Linearizable, command.AppendStartup(nil, "(deploy)", []command.Script{s}))
-	if err != nil {
-		return false, unlessRejected(err)
-	}
-	report, err := command.ReadReport(result)
-	return slices.ContainsFunc(report, func(line string) bool { return strings.Contains(line, "a later deploy has replaced this version") }), err
-}
-
-// previousSource returns what a script's last deploy replaced. Its source is empty if that is unknown.
-func previousSource(ctx context.Context, c executor, name string) (previous command.Script, err error) {
-	previous.Name = name
-	result, err := c.Exec(ctx, wire.OpQuery, wire.Linearizable, command.AppendDeploymentsQuery(nil, true))
-	if err != nil {
-		return previous, unlessRejected(err)
-	}
-	d := codec.NewDecoder(result.Values)
-	if err := d.FixedArray(1); err != nil {
-		return previous, err
-	}
-	deployments, err := command.DecodeDeployments(&d)
-	if i := slices.IndexFunc(deployments, func(l command.Deployment) bool { return l.Script == name }); i >= 0 {
-		previous.Source = deployments[i].Previous
-	}
-	return previous, err
-}
-
-// unlessRejected returns err, unless it is the cluster's final response, as from a node that predates the request.
-func unlessRejected(err error) error {
-	if failed, ok := errors.AsType[*command.Error](err); ok && failed.Code.Retry() == command.Never {
-		return nil
-	}
-	return err
-}
-
-// instancesOf returns the prototypes of the instances that s declares, by their names. It may compute
-// them, so it runs on an empty state machine, with its modules from others and with empty prototypes.
-func instancesOf(s command.Script, others []command.Script, d *command.Description) (map[string]string, error) {
-	scripts := WithRequired(nil, s, func(name string) (command.Script, bool) {
-		return Deployed(&command.Description{Scripts: others}, name)
-	})
-	words, _ := lint.WordsOf(s.Source) // the deploy reports a syntax error
-	for _, o := range d.Objects {
-		if o.Prototype != "" {
-			words.Prototypes[o.Prototype] = true
+// sparingTenants returns the project without the files of instances that have a conflict. It fails if
+// the rest would disable an instance that the project has not removed.
+func (p Project) sparingTenants(ctx context.Context, d *command.Description) (_ Project, err error) {
+	p.withheld = map[string]string{}
+	f := &forecast{cluster: d}
+	for { // leaving out one file can affect another, if an instance moves between them
+		if p.Scripts, err = AsDeployed(ctx, described{d}, p.Files, p.Scripts); err != nil {
+			return p, err
+		}
+		inferred := p.inferred()
+		err = f.plan(p.Scripts)
+		switch {
+		case err != nil && len(inferred)+len(p.withheld) == 0:
+			return p, nil // the leader reports the error
+		case err != nil:
+			failed := &command.Error{Code: command.CodeScript, Message: err.Error() + p.withheldNote()}
+			return p, WithFileNames(&Error{failed, f.scripts}, p.Files)
+		}
+		var kept []string
+		for i, file := range p.Files {
+			if slices.Contains(inferred, file) {
+				if reason := f.conflict(p.Scripts[i].Name); reason != "" {
+					p.withheld[file] = reason
+					continue
+				}
+			}
+			kept = append(kept, file)
+		}
+		if len(kept) == len(p.Files) {
+			return p, p.checkDisabled(f, inferred)
+		}
+		p.Files = kept
+		if p.Scripts, err = ReadScripts(kept); err != nil {
+			return p, err
 		}
 	}
-	var stubs strings.Builder
-	for name := range words.Prototypes {
-		fmt.Fprintf(&stubs, "object %q\n", name)
-	}
-	m := newMachine(raisedLimits)
-	if err := apply(m, command.AppendDeploy(nil, 0, 0, append(scripts, command.Script{Name: "(prototypes).lua", Source: stubs.String()}))); err != nil {
-		return nil, err
-	}
-	v := m.Publish()
-	defer v.Release()
-	instances := map[string]string{}
-	for _, name := range v.Objects() {
-		if !words.Prototypes[name] {
-			instances[name] = m.Prototype(name)
+}
+
+// described is a Describer for a description that has been fetched already.
+type described struct{ d *command.Description }
+
+func (c described) Describe(context.Context) (command.Description, error) { return *c.d, nil }
+
+// inferred returns the paths of the files of instances that were included beside a directory's scripts.
+func (p Project) inferred() (files []string) {
+	for _, path := range p.Paths {
+		found, _ := luaFiles(path) // none if it is not a directory
+		best := highestRank(found)
+		for _, f := range found {
+			if f.rank() != best && slices.Contains(p.Files, f.path) && !slices.Contains(p.Paths, f.path) && !lint.DefinesObjects(f.source) {
+				files = append(files, f.path)
+			}
 		}
 	}
-	return instances, nil
+	return files
+}
+
+// checkDisabled returns an error if the deploy disables an instance, unless it leaves a script that is
+// certainly the project's, and no skipped file has it.
+func (p Project) checkDisabled(f *forecast, inferred []string) error {
+	var certain []command.Script
+	var named []string
+	for i, file := range p.Files {
+		if !slices.Contains(inferred, file) {
+			certain = WithRequired(certain, p.Scripts[i], func(name string) (command.Script, bool) {
+				return Deployed(&command.Description{Scripts: p.Scripts}, name)
+			})
+		}
+		if slices.Contains(p.Paths, file) {
+			named = append(named, p.Scripts[i].Name)
+		}
+	}
+	var created, removed []string
+	foreign := map[string][]string{} // by the script that declares them
+	for _, o := range f.cluster.Objects {
+		switch {
+		case o.Prototype == "" || !f.disables(o):
+		case f.isCreated(o):
+			if !slices.Contains(named, o.Script) {
+				created = append(created, o.Name)
+			}
+		case slices.Contains(ScriptNames(certain), o.Script):
+			removed = append(removed, o.Name)
+		default:
+			foreign[o.Script] = append(foreign[o.Script], o.Name)
+		}
+	}
+	switch {
+	case len(created) > 0:
+		return p.refuse(created, "which a client created from a prototype that is no longer defined; drop the instances first, or name the scripts instead of their directory")
+	case len(foreign) > 0:
+		script := slices.Min(slices.Collect(maps.Keys(foreign)))
+		return p.refuse(foreign[script], "which "+script+" would no longer declare; if that is intended, name its file as well")
+	case len(removed) > 0:
+		return p.checkRemoved(f, removed)
+	}
+	return nil
+}
+
+// checkRemoved returns an error if a skipped file declares one of the instances that the deploy removes,
+// or has an error that hides whether it does.
+func (p Project) checkRemoved(f *forecast, removed []string) error {
+	for _, skipped := range p.SkippedFiles(SkippedModules) {
+		var declared declarations
+		scripts, err := ReadScripts([]string{skipped.File})
+		if err == nil {
+			declared, err = declaredBy(overlay(f.scripts, scripts))
+		}
+		if err != nil && couldDeclare(scripts, removed) {
+			return p.refuse(removed, fmt.Sprintf("and %s has an error that hides what it declares (%v); "+
+				"correct it, or name the scripts instead of their directory", skipped.File, err))
+		}
+		moved := slices.DeleteFunc(slices.Clone(removed), func(name string) bool {
+			_, has := declared.in(name, ScriptNames(scripts)...)
+			return !has
+		})
+		if len(moved) > 0 {
+			return p.refuse(moved, "which only the skipped "+skipped.File+" declares; name that file as well")
+		}
+	}
+	return nil
+}
+
+// couldDeclare reports whether scripts that fail to run have a call that could declare one of the instances.
+// Most client scripts fail in a deploy, but have no such call.
+func couldDeclare(scripts []command.Script, instances []string) bool {
+	return slices.ContainsFunc(scripts, func(s command.Script) bool {
+		words, err := lint.WordsOf(s.Source)
+		return err != nil || words.Computed || slices.ContainsFunc(instances, func(name string) bool { return words.Instances[name] })
+	})
+}
+
+// refuse returns the error for a deploy that would disable instances.
+func (p Project) refuse(instances []string, why string) error {
+	return &command.Error{Code: command.CodeBadArgument, Message: "the deploy would disable " + someOf(instances) + ", " + why + p.withheldNote()}
+}
+
+// withheldNote returns the lines that end an error, which a withheld file may have caused.
+func (p Project) withheldNote() (text string) {
+	for _, file := range slices.Sorted(maps.Keys(p.withheld)) {
+		text += "\n" + p.withheldLine(file)
+	}
+	return text
 }
 
 // someOf joins the first few of a list of names.
