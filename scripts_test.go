@@ -38,3 +38,20 @@ func TestErrorInAPackageNamesItsFile(t *testing.T) {
 		t.Errorf("got the error %v, want one in tax/init.lua", err)
 	}
 }
+
+// An oversized script is refused unparsed, but a spec of that size is just left out.
+func TestOversizedEmbeddedScript(t *testing.T) {
+	padding := strings.Repeat(" ", 1<<20)
+	files := fstest.MapFS{
+		"till.lua":        {Data: []byte(`object "till"`)},
+		"spec/limits.lua": {Data: []byte(`test("a", function() end)` + padding)},
+	}
+	c := Config{Scripts: files}
+	if _, err := c.scripts(); err != nil {
+		t.Errorf("got %v for a large spec, want no error", err)
+	}
+	files["till.lua"].Data = []byte(`object "till"` + padding)
+	if _, err := c.scripts(); err == nil || !strings.Contains(err.Error(), "till.lua:1:1: the script has more than") {
+		t.Errorf("got %v, want a refusal of till.lua for its size", err)
+	}
+}

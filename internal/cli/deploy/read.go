@@ -32,7 +32,7 @@ func ReadScripts(files []string) ([]command.Script, error) {
 func collect(files, deployed []string) (*collection, error) {
 	out := make([]command.Script, 0, len(files))
 	for _, f := range files {
-		read, err := readScript(f)
+		read, err := readScript(f, readSource)
 		if err != nil {
 			return nil, err
 		}
@@ -56,13 +56,18 @@ func collect(files, deployed []string) (*collection, error) {
 	return c, c.addPackages()
 }
 
-func readScript(file string) (command.Script, error) {
+// ReadFile reads one file as ReadScripts does, but without its modules. It may be a spec or client code.
+func ReadFile(file string) (command.Script, error) { return readScript(file, ReadLua) }
+
+func readScript(file string, read func(path string) ([]byte, error)) (command.Script, error) {
 	if IsBuiltIn(".", file) {
 		s, _ := scripts.Get(file + ".lua")
 		return s, nil
 	}
-	source, err := os.ReadFile(file)
+	source, err := read(file)
 	switch {
+	case IsTooLarge(err):
+		return command.Script{}, err
 	case errors.Is(err, os.ErrNotExist):
 		return command.Script{}, &ArgumentError{err.Error() + suggestScript(file)}
 	case err != nil:
