@@ -6,6 +6,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -106,10 +107,44 @@ func (r *reloader) run(ctx context.Context) {
 		}
 		if handled = state; err != nil {
 			fmt.Fprintf(r.console.err, "not deployed: %s%s\n", shell.ErrorText(err, false), shell.DeployPlace(err))
+			r.adviseMissing()
+			r.adviseRename(ctx, err, scripts)
 		}
 		return nil
 	})
 }
+
+// adviseMissing prints the remedy if a file that was given by name is gone.
+func (r *reloader) adviseMissing() {
+	files, _ := r.files() // run reports the error
+	for _, file := range files {
+		if !isFile(file) && !deploy.IsBuiltIn(".", file) {
+			fmt.Fprintf(r.console.err, "if %s was renamed, restore its name, or start again with the new one\n", file)
+		}
+	}
+}
+
+// redefinition matches the error for an object that two scripts define, with the newer script first.
+var redefinition = regexp.MustCompile(`([^\s:]+):[\d:]+ object \w+ is already defined at ([^\s:]+):`)
+
+// adviseRename prints the remedy if a reload has failed because the cluster still has a script whose file is gone.
+func (r *reloader) adviseRename(ctx context.Context, failed error, scripts []command.Script) {
+	m := redefinition.FindStringSubmatch(failed.Error())
+	if m == nil || slices.Contains(deploy.ScriptNames(scripts), m[2]) {
+		return
+	}
+	file, watched := r.fileOf(m[1])
+	status, err := r.console.node.NodeStatus(ctx)
+	if !watched || err != nil {
+		return
+	}
+	old := filepath.Join(filepath.Dir(file), m[2])
+	fmt.Fprintf(r.console.err, "to rename %s and keep its objects, deploy the new file together with an empty file of the old name:\n", m[2])
+	fmt.Fprintf(r.console.err, "  touch %s && syncsh deploy -c %s %[1]s %[3]s\n", shellQuote(old), status.Addr, shellQuote(file))
+}
+
+// shellQuote quotes text for a POSIX shell.
+func shellQuote(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
 
 // reload deploys only the scripts whose files have changed, so that it does not overwrite
 // other scripts that the user has edited in the REPL. Saving a file unchanged brings back
