@@ -1,10 +1,11 @@
-package main
+package rehearse
 
 import (
 	"fmt"
 	"io"
 	"strings"
 
+	"github.com/syncsh/syncsh/internal/cli/render"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/diag"
@@ -14,9 +15,10 @@ import (
 // pathsShown limits the paths of one difference in the text report; JSON has more.
 const pathsShown = 5
 
-// writeRehearsal writes the report, with the rehearsal's own diagnostics. The last line counts all
+// WriteText writes the report, with the rehearsal's own diagnostics. The last line counts all
 // of them, which include those of the deploy, and the doubts about the history on standard error.
-func writeRehearsal(w io.Writer, r *history.Rehearsal, own, all []diag.Diagnostic) error {
+func (v Verdict) WriteText(w io.Writer) error {
+	r := v.rehearsal
 	for _, line := range r.Report {
 		fmt.Fprintln(w, line)
 	}
@@ -53,14 +55,14 @@ func writeRehearsal(w io.Writer, r *history.Rehearsal, own, all []diag.Diagnosti
 	if len(r.Failing) > 0 {
 		fmt.Fprintf(w, "only calls that fail with both scripts in this period: %s\n", strings.Join(r.Failing, ", "))
 	}
-	for _, d := range own {
+	for _, d := range v.own {
 		fmt.Fprintf(w, "%s: %s\n", d.Level, d.Message())
 	}
-	return writeRehearsalSummary(w, r, differ, all)
+	return writeSummary(w, r, differ, v.all)
 }
 
-// writeRehearsalSummary writes the last line of the report, which must not claim more than was checked.
-func writeRehearsalSummary(w io.Writer, r *history.Rehearsal, differ bool, found []diag.Diagnostic) error {
+// writeSummary writes the last line of the report, which must not claim more than was checked.
+func writeSummary(w io.Writer, r *history.Rehearsal, differ bool, found []diag.Diagnostic) error {
 	fmt.Fprintf(w, "%s from index %d to %d", tty.Count(int(r.Calls()), "call"), r.From, r.To)
 	switch {
 	case r.Calls() == 0:
@@ -81,7 +83,7 @@ func writeRehearsalSummary(w io.Writer, r *history.Rehearsal, differ bool, found
 	if o := r.Outdated; o.Calls > 0 {
 		fmt.Fprintf(w, "; %s, up to index %d, ran before a change to %s", tty.Count(int(o.Calls), "call"), o.Until, strings.Join(o.Changes, ", "))
 	}
-	_, err := fmt.Fprintln(w, countsOf(found))
+	_, err := fmt.Fprintln(w, render.Counts(found))
 	return err
 }
 
@@ -176,7 +178,7 @@ func writeDifference(w io.Writer, d *history.Difference) error {
 	if d.Error != "" {
 		text += ": " + d.Error
 	}
-	fmt.Fprintf(w, "%7d x %s\n      %d  %s  %s  %s\n", d.Calls, text, d.Index, logTime(d.Clock), call.Who(), call.Text)
+	fmt.Fprintf(w, "%7d x %s\n      %d  %s  %s  %s\n", d.Calls, text, d.Index, render.LogTime(d.Clock), call.Who(), call.Text)
 	const indent = "        "
 	switch {
 	case d.Kind == history.OtherEvents:

@@ -1,4 +1,4 @@
-package main
+package rehearse
 
 import (
 	"github.com/syncsh/syncsh/internal/cli/shell"
@@ -101,13 +101,15 @@ type (
 	}
 )
 
-func rehearsedOf(r *history.Rehearsal, diagnostics []diag.Diagnostic) any {
+// JSON returns the report as a value for encoding/json.
+func (v Verdict) JSON() any {
+	r := v.rehearsal
 	out := rehearsedJSON{
 		From: r.From, To: r.To, Migrates: r.Migrates, Untried: r.Untried, Creates: r.Creates, Sampled: r.Sampled, Unsampled: r.Unsampled,
 		Pending:     pendingJSON{r.Pending.Fired, r.Pending.Replayed, r.Pending.Blocked, r.Pending.Failing, []timerFailureJSON{}, append([]string{}, r.Pending.Differences...)},
 		Outdated:    outdatedJSON{r.Outdated.Calls, r.Outdated.Until, append([]string{}, r.Outdated.Changes...)},
 		Warnings:    []string{},
-		Diagnostics: append([]diag.Diagnostic{}, diagnostics...),
+		Diagnostics: append([]diag.Diagnostic{}, v.all...),
 		Report:      append([]string{}, r.Report...),
 		Methods:     []methodJSON{},
 		Uncalled:    append([]string{}, r.Uncalled...),
@@ -116,7 +118,7 @@ func rehearsedOf(r *history.Rehearsal, diagnostics []diag.Diagnostic) any {
 		Unlogged:    append([]string{}, r.Unlogged...),
 		Unreached:   append([]string{}, r.Unreached...),
 	}
-	for _, d := range diagnostics {
+	for _, d := range v.all {
 		if d.Level != diag.Risk { // migration.losses has those
 			out.Warnings = append(out.Warnings, d.Message())
 		}
