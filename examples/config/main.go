@@ -1,6 +1,6 @@
 // Command config shows how to reconfigure a running program. It watches the settings of the
 // "config" object and prints each change. If the connected node fails, the watch resumes on
-// another node.
+// another node. If all fail, the program keeps its settings until the cluster is back.
 //
 //	go run ./examples/config -c 127.0.0.1:7400,127.0.0.1:7401
 package main
@@ -15,13 +15,9 @@ import (
 	"os/signal"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/syncsh/syncsh/client"
 )
-
-// patience is how long the watch keeps retrying while no node is reachable.
-const patience = time.Minute
 
 func main() {
 	addrs := flag.String("c", "127.0.0.1:7400", "node addresses, comma-separated")
@@ -42,7 +38,13 @@ func run(ctx context.Context, addrs []string, out io.Writer) error {
 	}
 	defer c.Close()
 	s := settings{values: map[string]any{}, out: out}
-	for e, err := range c.Watch(ctx, client.WatchOptions{Object: "config", Path: []any{"settings"}, Timeout: patience}) {
+	options := client.WatchOptions{
+		Object: "config",
+		Path:   []any{"settings"},
+		// Without OnOutage, the watch would end after 10 s without a usable node.
+		OnOutage: func(why error) { fmt.Fprintln(os.Stderr, "config: keeping the current settings:", why) },
+	}
+	for e, err := range c.Watch(ctx, options) {
 		if err != nil {
 			return err
 		}
