@@ -18,7 +18,11 @@ import (
 // scan into a pointer to distinguish nil from zero. A nil in dst skips a result. Surplus
 // results, and table entries without a struct field, are ignored. If a field is misspelt or not
 // exported, and so misses its entry, slog.Default gets a warning.
+//
+// A list with gaps fits a slice whose elements can be nil, such as []*float64. The values may lack
+// about a million items in all.
 func Scan(values []any, dst ...any) error {
+	var s scanner
 	for i, d := range dst {
 		if d == nil {
 			continue
@@ -31,14 +35,23 @@ func Scan(values []any, dst ...any) error {
 		if i < len(values) {
 			v = values[i]
 		}
-		if err := scan(v, p.Elem()); err != nil {
+		if err := s.scan(v, p.Elem()); err != nil {
 			return fmt.Errorf("result %d: %w", i+1, err)
 		}
 	}
 	return nil
 }
 
-func scan(v any, dst reflect.Value) error {
+// gapsMax limits the missing items that one Scan fills with nil. Otherwise a few large keys could
+// take any amount of memory.
+const gapsMax = 1 << 20
+
+// A scanner holds the state of one Scan.
+type scanner struct {
+	gaps int64 // missing items so far
+}
+
+func (s *scanner) scan(v any, dst reflect.Value) error {
 	dst.SetZero()
 	switch {
 	case v == nil:
@@ -48,7 +61,7 @@ func scan(v any, dst reflect.Value) error {
 		return nil
 	case dst.Kind() == reflect.Pointer:
 		dst.Set(reflect.New(dst.Type().Elem()))
-		return scan(v, dst.Elem())
+		return s.scan(v, dst.Elem())
 	}
 	switch v := v.(type) {
 	case bool:
@@ -63,7 +76,7 @@ func scan(v any, dst reflect.Value) error {
 	case string:
 		return scanString(v, dst)
 	case []any, map[string]any, map[any]any:
-		return scanTable(v, dst)
+		return s.scanTable(v, dst)
 	}
 	return fmt.Errorf("can't store a %T in a %s", v, dst.Type())
 }
@@ -100,14 +113,16 @@ func scanString(s string, dst reflect.Value) error {
 	return nil
 }
 
-func scanTable(table any, dst reflect.Value) error {
+func (s *scanner) scanTable(table any, dst reflect.Value) error {
 	list, isList := table.([]any)
 	n, t := reflect.ValueOf(table).Len(), dst.Type()
 	switch {
 	case t.Kind() == reflect.Map:
-		return scanMap(entriesOf(table), dst)
+		return s.scanMap(entriesOf(table), dst)
 	case t.Kind() == reflect.Struct && (!isList || n == 0):
-		return scanStruct(entriesOf(table), dst)
+		return s.scanStruct(entriesOf(table), dst)
+	case t.Kind() == reflect.Slice && !isList && canBeNil(t.Elem()):
+		return s.scanSparse(entriesOf(table), dst)
 	case t.Kind() == reflect.Slice:
 		dst.Set(reflect.MakeSlice(t, n, n))
 	case t.Kind() != reflect.Array || t.Len() != n:
@@ -123,7 +138,39 @@ func scanTable(table any, dst reflect.Value) error {
 		}
 	}
 	for i, v := range list {
-		if err := scan(v, dst.Index(i)); err != nil {
+		if err := s.scan(v, dst.Index(i)); err != nil {
+			return fmt.Errorf("[%d]: %w", i+1, err)
+		}
+	}
+	return nil
+}
+
+func canBeNil(t reflect.Type) bool {
+	switch t.Kind() {
+	case reflect.Pointer, reflect.Interface, reflect.Slice, reflect.Map:
+		return true
+	}
+	return false
+}
+
+// scanSparse stores a list that may have gaps in a slice, and leaves nil in the gaps.
+func (s *scanner) scanSparse(entries map[any]any, dst reflect.Value) error {
+	var length int64
+	for k := range entries {
+		position, ok := k.(int64)
+		if !ok || position < 1 {
+			return fmt.Errorf("can't store a table whose keys are not 1..n in a %s", dst.Type())
+		}
+		length = max(length, position)
+	}
+	gaps := length - int64(len(entries))
+	if gaps > gapsMax-s.gaps {
+		return fmt.Errorf("can't store a table in a %s: more than %d items are missing; use a map", dst.Type(), gapsMax)
+	}
+	s.gaps += gaps
+	dst.Set(reflect.MakeSlice(dst.Type(), int(length), int(length)))
+	for i := range length {
+		if err := s.scan(entries[i+1], dst.Index(int(i))); err != nil {
 			return fmt.Errorf("[%d]: %w", i+1, err)
 		}
 	}
@@ -148,15 +195,15 @@ func entriesOf(table any) map[any]any {
 	return entries
 }
 
-func scanMap(entries map[any]any, dst reflect.Value) error {
+func (s *scanner) scanMap(entries map[any]any, dst reflect.Value) error {
 	t := dst.Type()
 	dst.Set(reflect.MakeMapWithSize(t, len(entries)))
 	key, value := reflect.New(t.Key()).Elem(), reflect.New(t.Elem()).Elem()
 	for k, v := range entries {
-		if err := scan(k, key); err != nil {
+		if err := s.scan(k, key); err != nil {
 			return fmt.Errorf("key %v: %w", k, err)
 		}
-		if err := scan(v, value); err != nil {
+		if err := s.scan(v, value); err != nil {
 			return fmt.Errorf("[%v]: %w", k, err)
 		}
 		dst.SetMapIndex(key, value)
@@ -164,7 +211,7 @@ func scanMap(entries map[any]any, dst reflect.Value) error {
 	return nil
 }
 
-func scanStruct(entries map[any]any, dst reflect.Value) error {
+func (s *scanner) scanStruct(entries map[any]any, dst reflect.Value) error {
 	fields := layoutOf(dst.Type()).fields
 	if _, isText := dst.Addr().Interface().(encoding.TextUnmarshaler); isText && len(fields) == 0 && len(entries) > 0 {
 		typeWarner.warn("Scan: a table does not set a %v, which is read from a string", dst.Type())
@@ -180,7 +227,7 @@ func scanStruct(entries map[any]any, dst reflect.Value) error {
 		if i < 0 {
 			continue
 		}
-		if err := fields[i].scan(v, dst); err != nil {
+		if err := s.scanField(fields[i], v, dst); err != nil {
 			return fmt.Errorf("%s: %w", key, err)
 		}
 	}
@@ -189,7 +236,7 @@ func scanStruct(entries map[any]any, dst reflect.Value) error {
 
 func withoutUnderscores(name string) string { return strings.ReplaceAll(name, "_", "") }
 
-func (f field) scan(v any, dst reflect.Value) error {
+func (s *scanner) scanField(f field, v any, dst reflect.Value) error {
 	for _, i := range f.index {
 		if dst.Kind() == reflect.Pointer && dst.IsNil() {
 			if !dst.CanSet() {
@@ -201,10 +248,10 @@ func (f field) scan(v any, dst reflect.Value) error {
 	}
 	if f.seconds {
 		var seconds float64
-		if err := scan(v, reflect.ValueOf(&seconds).Elem()); err != nil {
+		if err := s.scan(v, reflect.ValueOf(&seconds).Elem()); err != nil {
 			return err
 		}
 		v = math.Round(seconds * float64(time.Second))
 	}
-	return scan(v, dst)
+	return s.scan(v, dst)
 }

@@ -28,7 +28,7 @@ func GoWarnings(objects []command.Object, signatures *signature.Signatures) []st
 }
 
 func writeGo(objects []command.Object, signatures *signature.Signatures) *goFile {
-	g := &goFile{client: client{types: signatures.Types, origins: signatures.Origins, taken: map[string]bool{}, records: map[string]string{}}}
+	g := &goFile{client: client{types: typesWithGaps(objects, signatures), origins: signatures.Origins, taken: map[string]bool{}, records: map[string]string{}}}
 	classes := make([]string, len(objects))
 	for i, o := range objects {
 		classes[i] = g.class(o.Name)
@@ -125,6 +125,14 @@ func syncshSeconds(d *time.Duration) any {
 	return d.Seconds()
 }
 
+// syncshEachSeconds converts the durations of a variadic parameter.
+func syncshEachSeconds(durations []*time.Duration) (args []any) {
+	for _, d := range durations {
+		args = append(args, syncshSeconds(d))
+	}
+	return args
+}
+
 // syncshOptional converts an optional slice or map: nil means absent, not empty.
 func syncshOptional(absent bool, v any) any {
 	if absent {
@@ -201,7 +209,7 @@ func (g *goFile) method(class, name string, m command.Method, s signature.Signat
 	if m.Kind == command.QueryOnly {
 		via = "query"
 	}
-	sig := g.signatureOf(s)
+	sig := g.signatureOf(m, s)
 	fmt.Fprintf(g, "\n%sfunc (o %s) %s(%s) (%s) {\nerr = o.object.%s(ctx, %q, %s%s)\nreturn %s\n}\n",
 		goDoc(fmt.Sprintf("%s calls the method %q.", name, m.Name), s.Doc), class, name, sig.params, sig.results, via, m.Name, sig.args, sig.targets, sig.values)
 }
@@ -216,7 +224,7 @@ func (g *goFile) live(class, accessor string, o command.Object, signatures *sign
 	fmt.Fprintf(g, goLive, class, accessor, starter)
 	names := client{taken: map[string]bool{"MaxStaleness": true}}
 	for _, m := range queries {
-		name, sig := names.class(m.Name), g.signatureOf(signatures.Of(o.Name, m))
+		name, sig := names.class(m.Name), g.signatureOf(m, signatures.Of(o.Name, m))
 		result := g.class(starter + " " + name)
 		fmt.Fprintf(g, goLiveQuery, starter, name, m.Name, result, sig.params, sig.args, sig.results, sig.targets, sig.values)
 	}
@@ -258,8 +266,14 @@ type goSignature struct {
 	values          string // the operands of the return statement
 }
 
-func (g *goFile) signatureOf(s signature.Signature) goSignature {
-	returns := s.Returns
+// gainedLastParam reports whether m is a built-in method that was released without its last parameter.
+// That parameter is variadic, so that calls compile with and without it.
+func gainedLastParam(m command.Method) bool {
+	return m.Name == "allow" && slices.Equal(m.Params, []string{"name", "key", "n", "patience"})
+}
+
+func (g *goFile) signatureOf(m command.Method, s signature.Signature) goSignature {
+	returns := fieldsWithGaps(s.Returns, g.types)
 	if rest := slices.Index(fieldNames(returns), "..."); rest >= 0 {
 		returns = returns[:rest+1]
 	}
@@ -283,6 +297,11 @@ func (g *goFile) signatureOf(s signature.Signature) goSignature {
 			continue
 		}
 		typ := g.fieldType(f)
+		if i == len(s.Params)-1 && typ == "*time.Duration" && gainedLastParam(m) {
+			params = append(params, names[i]+" ..."+typ)
+			more = "syncshEachSeconds(" + names[i] + ")"
+			continue
+		}
 		params, args = append(params, names[i]+" "+typ), append(args, g.argument(names[i], typ, f))
 	}
 	list := "[]any{" + strings.Join(args, ", ") + "}"
@@ -356,6 +375,14 @@ func (g *goFile) typeOf(t signature.Type) string {
 		}
 		defer g.leaveAlias()
 		t = g.types.Resolve(t)
+	}
+	if isTableWithGaps(t) { // client.Scan leaves nil in the gaps
+		list := t.Of[0]
+		item := g.typeOf(list.Of[0])
+		if goNilable(item) {
+			return "[]" + item
+		}
+		return "[]*" + item
 	}
 	switch t.Kind {
 	case signature.Boolean:

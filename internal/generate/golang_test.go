@@ -39,9 +39,16 @@ local N = object "new_t"
 const goProgram = `package main
 
 import (
+	"context"
 	"fmt"
 	"time"
 )
+
+func _(ctx context.Context, limiter Ratelimiter, patience time.Duration) {
+	limiter.Allow(ctx, "rule", "key", nil)
+	limiter.Allow(ctx, "rule", "key", nil, nil)
+	limiter.Allow(ctx, "rule", "key", nil, &patience)
+}
 
 func main() {
 	for _, values := range [][]any{{1.5, int64(2), int64(3)}, {}} {
@@ -69,6 +76,7 @@ func TestGoWrappers(t *testing.T) {
 		// T has a Lua method named "live", and that method must get the Go name Live instead.
 		"func (o T) Live(ctx context.Context, ",
 		"Reserve(ctx context.Context, seconds *time.Duration) (job *QueueJob, err error)",
+		`"allow", syncshAppend([]any{name, key, n}, syncshEachSeconds(patience)),`,
 		"pause time.Duration, type_ []string, node Node,",
 		"IdleTimeout *time.Duration `syncsh:\"idle_timeout,seconds\"`",
 		`syncsh:"children"`, `syncsh:"tags,omitempty"`,
