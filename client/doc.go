@@ -43,7 +43,9 @@
 // one of them used a named lane. To ensure this, new calls wait until all calls before the one
 // that failed have ended.
 //
-// An expired session is replaced, and calls that cannot have run yet move to the new one.
+// A session that has been idle for a minute, or for half of session_ttl, is replaced before the
+// next call, unless that call has to keep an earlier one from taking effect. If a session expires
+// anyway, the calls that cannot have run yet move to a new one.
 // CodeHappened means that the call ran, but its response was lost and the result was too large
 // to keep for a retry.
 //

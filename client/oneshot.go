@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"math/rand/v2"
+	"time"
 
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/wire"
@@ -81,7 +82,7 @@ func (c *Client) chooseSession(l *lane) bool {
 		return false
 	}
 	c.chosen = true // if the cluster rejects the id, the next session is opened as usual
-	l.sess = &session{id: 1 + rand.Uint64N(1<<53-1), unconfirmed: c.seenIndex}
+	l.sess = &session{id: 1 + rand.Uint64N(1<<53-1), unconfirmed: c.seenIndex, usedAt: time.Now()}
 	return true
 }
 

@@ -27,6 +27,7 @@ import (
 type fakeStateMachine struct {
 	mu       sync.Mutex
 	sessions map[uint64]map[uint64]int64 // each session's results, by sequence number
+	settings []SettingInfo
 	opened   uint64
 	value    int64
 	tries    []string // each command received, as "session/sequence number/acknowledged number"
@@ -84,7 +85,7 @@ func (m *fakeStateMachine) log() string {
 // node's address. The optional function injectFault receives the result of each request, except for
 // requests that open a session. It returns the result to send instead, or nil to send no response.
 func (m *fakeStateMachine) startNode(t *testing.T, injectFault func(c *wiretest.Conn, r wire.Request, result []byte) []byte) string {
-	n := &wiretest.Node{Handle: func(c *wiretest.Conn, r wire.Request, b []byte) []byte {
+	n := &wiretest.Node{Settings: m.settings, Handle: func(c *wiretest.Conn, r wire.Request, b []byte) []byte {
 		if r.Op == wire.OpStatus {
 			return answerStatus(b, r, nil)
 		}

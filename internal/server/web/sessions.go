@@ -1,6 +1,7 @@
 package web
 
 import (
+	"context"
 	"math"
 	"net/http"
 	"time"
@@ -43,5 +44,36 @@ func (s *Server) postSession(w http.ResponseWriter, r *http.Request, a *account,
 		return err
 	}
 	a.share.noteSession(id)
-	return s.writeJSON(w, http.StatusCreated, map[string]uint64{"session": id})
+	opened := openedSession{Session: id}
+	if o.sessionTTL {
+		opened.TTL = a.sessionTTL(r.Context(), by)
+	}
+	return s.writeJSON(w, http.StatusCreated, opened)
+}
+
+type openedSession struct {
+	Session uint64 `json:"session"`
+	TTL     int64  `json:"ttl,omitempty"` // in seconds
+}
+
+// sessionTTL returns the setting session_ttl, or 0 if it can't be read in time.
+func (a *account) sessionTTL(ctx context.Context, by time.Time) int64 {
+	res, err := a.wait(ctx, &job{op: wire.OpQuery, mode: client.Stale, payload: command.AppendSettings(nil), by: by})
+	if err != nil {
+		return 0
+	}
+	d := codec.NewDecoder(res.Values)
+	if err := d.FixedArray(1); err != nil {
+		return 0
+	}
+	settings, err := command.DecodeSettingInfos(&d)
+	if err != nil {
+		return 0
+	}
+	for _, setting := range settings {
+		if setting.Name == "session_ttl" {
+			return int64(setting.Value)
+		}
+	}
+	return 0
 }

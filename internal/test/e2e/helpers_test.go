@@ -79,6 +79,7 @@ var liveDrivers = []string{"python", "asyncio", "go", "ts"}
 // writes, linearizable queries and new subscriptions, and cancels waits for locks.
 //
 // Meanwhile the test itself checks HTTP, the command line and deploys; see helpers_requests_test.go.
+// The drivers are never idle, so another cluster has clients whose sessions expire before a failover.
 // The long mode adds longer faults, and two more runs: one changes permissions, and one restores a backup.
 //
 // The seed determines the faults and the jobs, but not how the processes interleave.
@@ -87,6 +88,7 @@ func TestHelpers(t *testing.T) {
 		t.Skip("takes a minute: make helpers")
 	}
 	needClients(t)
+	t.Run("expired sessions", failOverAfterExpiry)
 	first := cmp.Or(*helpersSeed, 1+rand.Uint64N(1e6))
 	for seed := first; seed < first+*helpersSeeds; seed++ {
 		t.Logf("again: make helpers HELPERS='-helpers %d -helpers.long=%v -helpers.seed %d'", *helpersRounds, *helpersLong, seed)

@@ -3,9 +3,12 @@
 package wiretest
 
 import (
+	"bytes"
 	"net"
 	"sync"
 
+	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
@@ -13,6 +16,9 @@ import (
 type Node struct {
 	Welcome wire.Welcome // Version 0 means the current version
 	Refuse  string       // if set, every hello is refused with this message
+	// Settings is the result of a stale read of the settings, which a client makes for each new
+	// session. Handle does not see that request.
+	Settings []command.SettingInfo
 	// Handle appends the body of the response frame to b. To respond later or not at all,
 	// it appends nothing. Each connection calls Handle from its own goroutine.
 	Handle func(c *Conn, r wire.Request, b []byte) []byte
@@ -100,6 +106,14 @@ func (n *Node) accept() {
 	}
 }
 
+func (n *Node) respond(c *Conn, r wire.Request, b []byte) []byte {
+	if r.Op != wire.OpQuery || r.Mode != wire.Stale || !bytes.Equal(r.Payload, command.AppendSettings(nil)) {
+		return n.Handle(c, r, b)
+	}
+	values := command.AppendSettingInfos(codec.AppendArrayLen(nil, 1), n.Settings)
+	return wire.AppendReply(b, r.ID, command.AppendOK(nil, 0, values))
+}
+
 func (n *Node) serve(c *Conn) {
 	if role, err := wire.ReadPreamble(c); err != nil || role != wire.RoleClient {
 		return
@@ -134,7 +148,7 @@ func (n *Node) serve(c *Conn) {
 			return
 		}
 		b, mark := wire.BeginFrame(out)
-		if b = n.Handle(c, r, b); len(b) > mark+wire.FrameHeadBytes {
+		if b = n.respond(c, r, b); len(b) > mark+wire.FrameHeadBytes {
 			out = wire.EndFrame(b, mark)
 		} else {
 			out = b[:mark]

@@ -6,8 +6,12 @@ import type { _Value } from "./values.js";
  * in a prerender, never sends the request. A batch or a shared stream serves several pages, so it must belong to none.
  */
 export async function _fetch(url: string, options: globalThis.RequestInit): Promise<globalThis.Response> {
-  const send = async () => fetch(url, options);
-  return _underNext() ? _outsideAsyncContext(send) : send();
+  return _outsidePage(async () => fetch(url, options));
+}
+
+/** Calls a function apart from any page of Next.js. */
+export function _outsidePage<T>(run: () => Promise<T>): Promise<T> {
+  return _underNext() ? _outsideAsyncContext(run) : run();
 }
 
 function _underNext(): boolean {

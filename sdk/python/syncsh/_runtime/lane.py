@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import re
 import time
 import typing
@@ -22,6 +23,7 @@ _PAUSE_MIN = 0.01  # seconds before the first retry
 _PAUSE_MAX = 0.5
 _PATIENCE_SPENT = 0.8  # an attempt that takes this share of its patience has run out of time
 _NO_SESSION = 0
+_SESSION_IDLE_MAX = 60.0  # seconds; after these, a cluster evicts a session without counting that as a loss
 _WRITE_REQUEST = _Request("calls?")
 _QUERY_REQUEST = _Request("calls?read=linearizable&")  # the option "read" refuses writes
 _SUCCESS = re.compile(r'{"values":(?P<values>\[.*\]),"index":(?P<index>\d+)}\n')
@@ -63,6 +65,8 @@ class _Lane:
         self._last_url = ""
         self._session = _NO_SESSION
         self._sequence = 1  # the number of the batch's first call in the session
+        self._used_at = 0.0  # no later than the session's last use that the cluster has recorded
+        self._idle_max = _SESSION_IDLE_MAX
 
     def send(self, batch: list[_Call], report: _Report) -> list[_Call]:
         """Retries a batch until its calls have ended or expired.
@@ -72,16 +76,19 @@ class _Lane:
         If the batch is rejected for its size or its mix of users, it returns the calls that are left. They have had no
         effect, and belong in new batches.
         """
+        began = _now()
         try:
             return self._retry(batch, report)
         except BaseException:
             self.link.close()  # the response may still arrive
             raise
         finally:
-            self._sequence += len(batch)
+            self._advance(batch, began)
 
     def send_alone(self, call: _Call) -> None:
         """send() for a single call, on its caller's thread."""
+        began = _now()
+        self._drop_stale_session(began)
         try:
             response = self._shortcut(call)
             if call.answer is None:
@@ -90,7 +97,20 @@ class _Lane:
             self.link.close()  # the response may still arrive
             raise
         finally:
-            self._sequence += 1
+            self._advance([call], began)
+
+    def _advance(self, batch: list[_Call], began: float) -> None:
+        """Moves the session past a batch. Only a success shows that the cluster has renewed it."""
+        self._sequence += len(batch)
+        for call in batch:
+            if type(call.answer) is list:
+                self._used_at = max(self._used_at, began)
+                return
+
+    def _drop_stale_session(self, now: float) -> None:
+        """Gives up a session that may have expired. In that, a call whose response is lost could not be retried."""
+        if now - self._used_at > self._idle_max:
+            self._session = _NO_SESSION
 
     def _shortcut(self, call: _Call) -> _Response | None:
         """Sends a call like the previous one, and ends it if it succeeds at once. This only saves CPU.
@@ -209,6 +229,8 @@ class _Lane:
         """Connects, and opens a session if one is needed."""
         nodes = pending[0].nodes
         deadline = max([call.deadline for call in pending])
+        if not any(call.may_have_happened for call in pending):  # such a call must keep its session
+            self._drop_stale_session(_now())
         if self._needs_session():
             self._open_session(nodes, patience, deadline)
         # A call that has had no effect so far must hear that before its own deadline.
@@ -220,9 +242,13 @@ class _Lane:
 
     def _open_session(self, nodes: _Nodes, patience: float, deadline: float) -> None:
         self.link.open(nodes, patience, deadline)
-        response = "".join(self.link.request("session?", b""))
+        self._used_at = _now()
+        response = "".join(self.link.request("session?", b"", "Prefer: session-ttl\r\n"))
+        opened = _decode(response)
+        ttl = opened.get("ttl", math.inf)  # older nodes don't report it
+        self._idle_max = min(ttl / 2, _SESSION_IDLE_MAX)  # the other half is for a call's retries
         self._sequence = 1
-        self._session = _decode(response)["session"]
+        self._session = opened["session"]
 
     def _send_request(self, batch: list[_Call], pending: list[_Call]) -> None:
         """Sends the request for a batch. If its calls act for different users, their lines name these."""
