@@ -1,6 +1,7 @@
 package arch
 
 import (
+	"bytes"
 	"fmt"
 	"io/fs"
 	"os"
@@ -99,7 +100,9 @@ func TestArchitectureNames(t *testing.T) {
 		}
 		text, err := os.ReadFile(path)
 		for name := range names {
-			names[name] = names[name] || regexp.MustCompile(`\b`+name+`\b`).Match(text)
+			if !names[name] && bytes.Contains(text, []byte(name)) { // much faster than the expression
+				names[name] = regexp.MustCompile(`\b` + name + `\b`).Match(text)
+			}
 		}
 		return err
 	})
