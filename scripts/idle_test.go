@@ -2,6 +2,7 @@ package scripts_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -140,7 +141,7 @@ func TestBusyQueueRingsNoAlarm(t *testing.T) {
 		execLua(t, c, `queue:put(1) queue:put(2)`)
 		for range 40 {
 			time.Sleep(50 * time.Millisecond)
-			execLua(t, c, `queue:put(0) queue:get()`)
+			execLua(t, c, `queue:put(0) queue:ack(queue:reserve_or_wait("worker").receipt)`)
 		}
 		expectField(t, c, "idle_count", 100-42)
 	})
@@ -156,10 +157,75 @@ function Shop.replicated:order(n) for i = 1, n do queue:put(i) emit("ordered", i
 		if _, err := c.Call(t.Context(), "shop", "order", 900); err != nil {
 			t.Fatal(err)
 		}
-		expectField(t, c, "idle_count", 1000-16)
+		expectField(t, c, "idle_count", 1000-1)
 		execLua(t, c, `queue:reserve_or_wait("!1")`)
 		expectField(t, c, "idle_count", 1000-17)
 	})
+}
+
+// Filling a queue takes one of the caller's 1,000 events, whether or not workers are idle.
+func TestFanOutFitsWhileWorkersAreIdle(t *testing.T) {
+	for _, size := range []struct{ queues, jobs int }{{1000, 1}, {80, 12}} {
+		memnet.Run(t, fmt.Sprint(size), func(t *testing.T) {
+			_, c := startQueue(t)
+			var names []string
+			for i := range size.queues {
+				names = append(names, fmt.Sprint("jobs_", i))
+				if err := c.Create(t.Context(), names[i], "queue"); err != nil {
+					t.Fatal(err)
+				}
+			}
+			each := fmt.Sprintf("for _, q in ipairs({%s}) do ", strings.Join(names, ", "))
+			cluster.Deploy(t, c, "nightly.lua", `local Nightly = object "nightly"
+function Nightly.replicated:start(n) `+each+`for i = 1, n do q:put(i) end end end`)
+			execLua(t, c, each+fmt.Sprintf(`for i = 0, %d do q:reserve_or_wait("w" .. i) end end`, size.jobs))
+			if _, err := c.Call(t.Context(), "nightly", "start", size.jobs); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}
+
+// Each job that arrives in an empty queue has its event `ready`, whatever the woken worker does.
+// Workers that are not listed depend on it.
+func TestReadyFollowsAWakeup(t *testing.T) {
+	for _, test := range []struct{ name, calls, atOnce, later string }{
+		{"it comes", `queue:reserve_or_wait("!1")`, "ready", ""},
+		{"it comes for a burst", `queue:put(2) queue:reserve_or_wait("!1") queue:reserve_or_wait("!2")`, "ready ready-for:!2", ""},
+		{"it comes too late", `queue:get() queue:reserve_or_wait("!1")`, "ready", ""},
+		{"it leaves", `queue:stop_waiting("!1")`, "ready ready-for:!2", "ready-for:!3"},
+		{"it is dead", ``, "", "ready ready-for:!2 ready-for:!3"},
+		{"others take the jobs", `queue:get() queue:put(2) queue:reserve_once("k")`, "ready-for:!2", "ready ready"},
+	} {
+		memnet.Run(t, test.name, func(t *testing.T) {
+			_, c := startQueue(t)
+			listDead(t, c, 3)
+			topics := make(chan string, 100)
+			go func() {
+				for update := range c.Watch(t.Context(), client.WatchOptions{Topic: client.TopicAll}) {
+					topics <- update.Event.Topic
+				}
+			}()
+			expectEvents := func(within time.Duration, want string) {
+				t.Helper()
+				time.Sleep(within)
+				var got []string
+				for len(topics) > 0 {
+					got = append(got, <-topics)
+				}
+				if strings.Join(got, " ") != want {
+					t.Errorf("got the events %q, want %q", got, want)
+				}
+			}
+			expectEvents(time.Second, "")
+			putJob(t, c)
+			expectEvents(50*time.Millisecond, "ready-for:!1")
+			execLua(t, c, test.calls+" return")
+			expectEvents(50*time.Millisecond, test.atOnce)
+			expectEvents(time.Second, test.later)
+			expectField(t, c, "alarm", nil)
+		})
+	}
 }
 
 // A queue with default options keeps all the jobs that it has accepted, even if each becomes a dead letter.

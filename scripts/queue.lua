@@ -92,9 +92,10 @@ function Queue.replicated:reserve_once(key, seconds)
   return (jobs.reserve_once(self, key, seconds))
 end
 
---- Like `reserve_once`, but if no job is ready, lists the worker as waiting. A new job takes
---- one worker off the list, and emits `ready-for:KEY`. The list holds 1,000 keys of up to
---- 54 bytes. The clients' workers use this.
+--- Like `reserve_once`, but if no job is ready, lists the worker as waiting. A job in an
+--- empty queue takes one worker off the list, and emits `ready-for:KEY`. That worker's next
+--- call emits `ready` and wakes a worker for each further job; after 0.25 s a timer does. The
+--- list holds 1,000 keys of up to 54 bytes. The clients' workers use this.
 ---@param key string
 ---@param seconds? number
 ---@return queue.Job? job

@@ -1,13 +1,19 @@
 -- The idle workers of a queue. Each new job wakes one of them, so its cost does not depend on
 -- their number. A worker watches self.idle[key], or follows its own topic if it may not read that.
 --
+-- A call may emit only so many events, and whether it fits must not depend on who is idle. So a
+-- call that fills an empty queue always emits one: `ready`, or the topic of the first worker. That
+-- worker's call then emits `ready`, and wakes workers for the other jobs.
+--
 -- The worker that is woken may have died. So an alarm wakes the others if jobs stay ready, which
 -- also takes the dead off the list.
 --
 -- self.idle        key -> true; nil if no worker is listed
 -- self.idle_count
--- self.alarm       the timer; nil if none is set
+-- self.alarm       the timer; nil if none is set, and so are the fields below
 -- self.alarm_jobs  how many more jobs must be taken before it is due
+-- self.woken       for how many of the ready jobs a worker has been woken
+-- self.owed        how many `ready` events are still to be emitted; nil if none
 local idle = {}
 
 -- The alarm is the timer expire(0). No job has that receipt, so an earlier script ignores it.
@@ -18,8 +24,8 @@ local key_most = 64 - #topic
 local listed_most = 1000                     -- further workers watch the number of ready jobs
 local grace = 0.25                           -- seconds for a woken worker to take its job
 
--- These keep a call that puts many jobs, and the alarm, within the limits on events and instructions.
-local woken_most, alarm_wakes_most = 16, 100
+-- These keep a worker's call, and the alarm, within the limits on events and instructions.
+local worker_wakes_most, alarm_wakes_most, repaid_most = 16, 100, 100
 
 -- Lists a worker that is not listed. Returns whether it could.
 ---@param self table
@@ -60,53 +66,83 @@ function idle.remove(self, key)
   return true
 end
 
-local function wake_one(self)
-  if self.idle then
+local function wake(self, count)
+  for _ = 1, count do
+    if not self.idle then
+      return
+    end
     local key = next(self.idle) --[[@as string]]
     idle.remove(self, key)
+    self.woken = (self.woken or 0) + 1
     emit(topic .. key)
   end
 end
 
--- Replaces the alarm with one for the jobs that are ready now, if it would have anybody to wake.
-local function reset_alarm(self, seconds)
-  if self.alarm then
-    cancel(self.alarm)
-    self.alarm = nil
-    self.alarm_jobs = nil
-  end
-  if self.idle and self.ready_count > 0 then
-    self.alarm = after(seconds, "expire", idle.alarm_receipt)
-    self.alarm_jobs = self.ready_count
+local function forget_one_woken(self)
+  if self.woken and self.woken > 0 then
+    self.woken = self.woken - 1
   end
 end
 
+local function emit_owed(self)
+  if self.owed then
+    local count = math.min(self.owed, repaid_most)
+    for _ = 1, count do
+      emit("ready")
+    end
+    self.owed = self.owed > count and self.owed - count or nil
+  end
+end
+
+local function needs_alarm(self)
+  return self.owed or self.idle and self.ready_count > 0
+end
+
+-- Replaces the alarm with one for the jobs that are ready now, if it would have anything to do.
+local function reset_alarm(self, seconds)
+  if self.alarm then
+    cancel(self.alarm)
+  end
+  if needs_alarm(self) then
+    self.alarm = after(seconds, "expire", idle.alarm_receipt)
+    self.alarm_jobs = self.ready_count
+  else
+    self.alarm = nil
+    self.alarm_jobs = nil
+    self.woken = nil
+  end
+end
+
+-- A job has arrived in an empty queue, and a worker is listed.
 ---@param self table
-function idle.job_arrived(self)
-  if self.ready_count <= woken_most then
-    wake_one(self)
-  end
-  if not self.alarm then
-    reset_alarm(self, grace)
-  end
+function idle.first_job_arrived(self)
+  wake(self, 1)
+  self.woken = 1
+  self.owed = (self.owed or 0) + 1
+  reset_alarm(self, grace)
 end
 
 -- A busy queue may never be empty, so the alarm only requires that it keeps up.
 ---@param self table
 function idle.job_taken(self)
+  forget_one_woken(self)
   self.alarm_jobs = self.alarm_jobs - 1
-  if self.alarm_jobs == 0 then
+  local only_for_owed = self.owed and self.ready_count == 0
+  if self.alarm_jobs == 0 and not only_for_owed then
     reset_alarm(self, grace)
   end
 end
 
--- A worker has come for a job. In a burst, it wakes the next one.
+-- Emits, in a worker's call, the events that the jobs' arrival has left out.
 ---@param self table
----@param key string
-function idle.worker_came(self, key)
-  idle.remove(self, key)
-  if self.ready_count > woken_most then
-    wake_one(self)
+function idle.catch_up(self)
+  if not self.alarm then
+    return
+  end
+  emit_owed(self)
+  wake(self, math.min(self.ready_count - (self.woken or 0), worker_wakes_most))
+  if not needs_alarm(self) then
+    reset_alarm(self, grace)
   end
 end
 
@@ -114,17 +150,17 @@ end
 ---@param self table
 ---@param key string
 function idle.worker_left(self, key)
-  if not idle.remove(self, key) and self.ready_count > 0 then
-    wake_one(self)
+  if not idle.remove(self, key) then
+    forget_one_woken(self)
   end
+  idle.catch_up(self)
 end
 
 ---@param self table
 function idle.ring_alarm(self)
+  emit_owed(self)
   if self.ready_count > 0 then
-    for _ = 1, alarm_wakes_most do
-      wake_one(self)
-    end
+    wake(self, alarm_wakes_most)
   end
   reset_alarm(self, 0)
 end

@@ -45,10 +45,11 @@ return function(kind, key_of)
     self.ready[key_of(job)] = job
     self.ready_count = self.ready_count + 1
     if self.ready_count == 1 then
-      emit("ready")
-    end
-    if self.idle then
-      idle.job_arrived(self)
+      if self.idle then
+        idle.first_job_arrived(self)
+      else
+        emit("ready")
+      end
     end
   end
 
@@ -180,7 +181,7 @@ return function(kind, key_of)
       return same
     end
     if self.idle then
-      idle.worker_came(self, key)
+      idle.remove(self, key)
     end
     local reserved = jobs.reserve(self, seconds)
     if reserved then
@@ -196,6 +197,7 @@ return function(kind, key_of)
 
   function jobs.reserve_or_wait(self, key, seconds)
     local job = reserve_once(self, "reserve_or_wait(key, seconds)", key, seconds)
+    idle.catch_up(self)
     return job, not job and idle.add(self, key)
   end
 

@@ -285,6 +285,8 @@ function workers.run(queue, watch, work, seconds, delay)
     guard.stop()
     if guards.is_other_cluster(trouble) then
       error(trouble, 0)
+    elseif not settled and worker.stopped then
+      guards.warn("the worker has stopped without reporting its last job's outcome, so the job may be delivered again: " .. tostring(trouble))
     elseif not settled then
       report(trouble)
     end
