@@ -135,7 +135,7 @@ func (r *workerRig) startGo(config client.Config, queue string) (awaitEnd func()
 }
 
 // exercise has a worker run several jobs at a time, wait for more and stop. If listed is set, the
-// worker must join the queue's list of idle workers, so that each job wakes only one of its loops.
+// worker must join the queue's list of idle workers.
 func (r *workerRig) exercise(language, queue, permission string, listed bool) {
 	r.check(r.admin.Create(r.t.Context(), queue, "queue"))
 	r.lua(queue, fmt.Sprintf("counter:set(0) q:configure({tries = 1}) for _ = 1, %d do q:put(1) end", workerConcurrency+2))
@@ -143,8 +143,11 @@ func (r *workerRig) exercise(language, queue, permission string, listed bool) {
 	r.awaitLua(queue, fmt.Sprintf("q.ready_count == 2 and q.count == %d", workerConcurrency+2))
 	r.lua(queue, "counter:set(1)")
 	idle := "q.count == 0 and q.idle == nil"
-	if listed {
+	switch {
+	case listed && language == "lua": // it starts a worker for each slot
 		idle = fmt.Sprintf("q.count == 0 and q.idle_count == %d", workerConcurrency)
+	case listed:
+		idle = "q.count == 0 and q.idle_count == 1"
 	}
 	r.awaitLua(queue, idle)
 	if listed {
@@ -168,8 +171,8 @@ func (r *workerRig) checkWakeups(queue, idle string) {
 		entries = append(entries, r.index()-before)
 	}
 	// On a busy machine, a worker may be so late that the queue wakes the others.
-	if slices.Min(entries) > 5 {
-		r.t.Errorf("%s: the jobs took %v log entries, want 5 at most", queue, entries)
+	if slices.Min(entries) > 10 {
+		r.t.Errorf("%s: the jobs took %v log entries, want 10 at most", queue, entries)
 	}
 	// This worker is dead, and its key is the first.
 	r.lua(queue, "q:reserve_or_wait('!') q:put(0)")
@@ -195,19 +198,28 @@ func TestWorkers(t *testing.T) {
 	}
 }
 
-// The clients that 0.8 generated keep working while the current queue is deployed over its own,
-// which keeps its jobs and its limit on dead letters.
+// The clients that 0.8 and 0.9 generated keep working while the current queue is deployed over that
+// of 0.8, which keeps its jobs and its limit on dead letters.
 func TestWorkersOfEarlierRelease(t *testing.T) {
+	t.Parallel()
+	t.Run("0.8", func(t *testing.T) { testWorkersOfRelease(t, releaseBeforeIdleList, false) })
+	t.Run("0.9", func(t *testing.T) { testWorkersOfRelease(t, "../release/testdata/ab2015f6", true) })
+}
+
+// testWorkersOfRelease runs the clients in a release's fixtures. If listed is set, they know the list
+// of idle workers.
+func testWorkersOfRelease(t *testing.T, fixtures string, listed bool) {
 	r := newWorkerRig(t)
 	dir := t.TempDir()
 	for _, name := range []string{"syncsh.py", "syncsh.ts"} {
-		copyFile(t, filepath.Join(releaseBeforeIdleList, name), filepath.Join(dir, name))
+		copyFile(t, filepath.Join(fixtures, name), filepath.Join(dir, name))
 	}
 	esbuild := exec.Command(filepath.Join(nodeModulesDir, ".bin/esbuild"), "--target=es2022", "--outfile="+filepath.Join(dir, "syncsh.mjs"), filepath.Join(dir, "syncsh.ts"))
 	if out, err := esbuild.CombinedOutput(); err != nil {
 		t.Fatalf("esbuild: %v\n%s", err, out)
 	}
 	var programs []*program
+	restart := map[string]func() *program{}
 	for queue, command := range map[string][]string{
 		"python": {"python3", "-u", "-c", `import syncsh
 for job in syncsh.Queue(syncsh.Cluster(), "python").consume():
@@ -219,7 +231,8 @@ await new Queue(new Cluster(), "typescript").consume((job) => console.log(job.va
 		r.lua(queue, "q:configure({tries = 1}) q:put('poison') q:fail(q:reserve().receipt) q:put('before')")
 		secret, err := r.admin.AddUser(t.Context(), queue, "call:"+queue+".*")
 		r.check(err)
-		programs = append(programs, r.startProgram(dir, command, r.environment(queue, secret)...))
+		restart[queue] = func() *program { return r.startProgram(dir, command, r.environment(queue, secret)...) }
+		programs = append(programs, restart[queue]())
 		r.awaitLua(queue, "q.count == 0")
 	}
 	r.syncsh("deploy", "queue", "-c", r.connect())
@@ -231,6 +244,20 @@ await new Queue(new Cluster(), "typescript").consume((job) => console.log(job.va
 		if got := p.readLine() + " " + p.readLine(); got != "before after" {
 			t.Errorf("%s printed %q", p.name, got)
 		}
+		p.kill()
+	}
+	if !listed {
+		return
+	}
+	// A worker looks for the list only when it starts.
+	for queue, start := range restart {
+		p := start()
+		r.awaitLua(queue, "q.idle ~= nil")
+		r.lua(queue, "q:put('one') q:put('two')")
+		if got := p.readLine() + " " + p.readLine(); got != "one two" {
+			t.Errorf("%s printed %q", p.name, got)
+		}
+		r.awaitLua(queue, "q.count == 0 and q.idle_count == 1 and not q.alarm")
 	}
 }
 

@@ -3,7 +3,7 @@ import type { Cluster } from "./cluster.js";
 import { _warnOfRefusal, isGenerator, keep, lockLost, mayHaveHappened, recent } from "./leases.js";
 import { now } from "./time.js";
 import { SyncshError } from "./values.js";
-import { type _Wait, until } from "./waiting.js";
+import { type _Wait, isOutage, until } from "./waiting.js";
 import { _warnOnce } from "./warnings.js";
 
 export interface ConsumeOptions {
@@ -48,7 +48,11 @@ type _ReserveMethod = "reserve_or_wait" | "reserve_once" | "reserve";
 
 const _LEAVE = 1000; // milliseconds for leaving the list of idle workers. If that fails, one job starts a little later.
 
-/** Reserves the jobs of a queue. */
+// The loops that a consumer adds for each job that it gets. A burst thus fills 100 slots in five round trips, and a
+// single job costs that many requests in vain.
+const _LOOPS_PER_JOB = 3;
+
+/** Reserves the jobs of a queue, one at a time. */
 class _Reserver<T> {
   #cluster: Cluster;
   #wait: _Wait;
@@ -68,17 +72,42 @@ class _Reserver<T> {
   }
 
   /** Waits for a job. Resolves to null when the signal aborts. */
-  async take(): Promise<_Job<T> | null> {
-    this.#key = [Date.now(), Math.random(), Math.random()].map((n) => n.toString(36).slice(-12)).join("");
-    this.#idle = this.#claimed = this.#waiting = false;
-    try {
+  take(): Promise<_Job<T> | null> {
+    return this.#underNewKey(async () => {
       // The wait starts again if the queue lists this worker, or fails to, against expectations.
       for (let listed = this.#method === "reserve_or_wait"; ; listed = this.#waiting) {
         Object.assign(this.#wait, this.#target(listed));
         const attempt = async () => (await this.#attempt()) ?? (this.#waiting === listed ? null : "again");
         const job = await until<_Job<T> | "again">(this.#cluster, this.#wait, attempt);
-        if (job !== "again") return job && this.#wait.signal?.aborted ? await this.#giveBack(job) : job;
+        if (job !== "again") return job;
       }
+    });
+  }
+
+  /**
+   * Reserves a job if one is ready, while `waiter` waits. It retries through an outage, because a request without a
+   * response may have reserved one.
+   */
+  lookBeside(waiter: _Reserver<T>): Promise<_Job<T> | null> {
+    this.#method = waiter.#method === "reserve" ? "reserve" : "reserve_once";
+    this.#wait.connected = true;
+    return this.#underNewKey(async () => {
+      try {
+        return (await until(this.#cluster, this.#wait, async () => (await this.#attempt()) ?? false)) || null;
+      } catch (e) {
+        if (olderQueue(e)) return null; // the waiter may have a method that works
+        throw e;
+      }
+    });
+  }
+
+  /** Returns the job that `find` reserves, and leaves nothing else behind in the queue. */
+  async #underNewKey(find: () => Promise<_Job<T> | null>): Promise<_Job<T> | null> {
+    this.#key = [Date.now(), Math.random(), Math.random()].map((n) => n.toString(36).slice(-12)).join("");
+    this.#idle = this.#claimed = this.#waiting = false;
+    try {
+      const job = await find();
+      return job && this.#wait.signal?.aborted ? await this.#giveBack(job) : job;
     } finally {
       if (this.#claimed || this.#waiting) await this.#leave().catch(() => {});
     }
@@ -188,95 +217,173 @@ export async function consumeQueue<T>(
       "consume can't take a generator function: it would acknowledge each job without running the body",
     );
   }
-  const { concurrency = 1, signal } = options;
+  const { concurrency = 1, seconds = 30, signal } = options;
   if (!globalThis.Number.isInteger(concurrency) || concurrency < 1) {
     throw new globalThis.RangeError("consume: concurrency must be a positive integer");
   }
   if (signal?.aborted) return;
-  // Each loop has a signal of its own, because Node.js warns of more than ten listeners on one.
-  const loops = globalThis.Array.from({ length: concurrency }, () => new AbortController());
-  const stop = () => loops.forEach((loop) => loop.abort());
-  signal?.addEventListener("abort", stop);
-  const outcomes = await Promise.allSettled(
-    loops.map((loop) => consumeInOrder(cluster, object, work, options, loop.signal).finally(stop)),
+  const crew = new _Crew<T>(
+    concurrency,
+    (stopped) => new _Reserver<T>(cluster, object, seconds, stopped),
+    (job) => processJob(cluster, object, work, options, job),
   );
-  signal?.removeEventListener("abort", stop);
-  for (const outcome of outcomes) {
-    if (outcome.status === "rejected") throw outcome.reason;
+  const stop = () => crew.stop();
+  signal?.addEventListener("abort", stop);
+  try {
+    await crew.run();
+  } finally {
+    signal?.removeEventListener("abort", stop);
   }
 }
 
-/** Passes jobs to `work`, one at a time, until the signal aborts. */
-async function consumeInOrder<T>(
+/**
+ * The loops of one consumer. Each takes a job and processes it, so no job is reserved ahead.
+ *
+ * Waiting takes a watch and a place in the queue's list, so only one loop waits. The others look for a job, and end if
+ * there is none.
+ */
+class _Crew<T> {
+  #concurrency: number;
+  #newReserver: (stopped: AbortSignal) => _Reserver<T>;
+  #process: (job: _Job<T>) => Promise<void>;
+  #stopped = new AbortController();
+  // Each loop has a signal of its own, because Node.js warns of more than ten listeners on one.
+  #loops = new globalThis.Set<AbortController>();
+  #waiter: _Reserver<T>;
+  #waiting = false; // a loop is using the waiter
+  #errors: unknown[] = [];
+  #onEnd = () => {};
+
+  constructor(
+    concurrency: number,
+    newReserver: (stopped: AbortSignal) => _Reserver<T>,
+    process: (job: _Job<T>) => Promise<void>,
+  ) {
+    this.#concurrency = concurrency;
+    this.#newReserver = newReserver;
+    this.#process = process;
+    this.#waiter = newReserver(this.#stopped.signal);
+  }
+
+  /** Settles once all loops have ended, after stop() or an error. */
+  async run(): Promise<void> {
+    await new Promise<void>((resolve) => {
+      this.#onEnd = resolve;
+      void this.#loop();
+    });
+    if (this.#errors.length > 0) throw this.#errors[0];
+  }
+
+  stop(): void {
+    this.#stopped.abort();
+    for (const loop of this.#loops) loop.abort();
+  }
+
+  async #loop(): Promise<void> {
+    const loop = new AbortController();
+    this.#loops.add(loop);
+    const reserver = this.#newReserver(loop.signal);
+    try {
+      while (!this.#stopped.signal.aborted) {
+        const job = await (this.#waiting ? reserver.lookBeside(this.#waiter) : this.#wait());
+        if (job) {
+          this.#grow();
+          await this.#process(job);
+        } else if (this.#waiting) {
+          break;
+        }
+      }
+    } catch (error) {
+      this.#errors.push(error);
+      this.stop();
+    }
+    this.#loops.delete(loop);
+    if (this.#loops.size === 0) this.#onEnd();
+  }
+
+  async #wait(): Promise<_Job<T> | null> {
+    this.#waiting = true;
+    const job = await this.#waiter.take();
+    this.#waiting = false;
+    return job;
+  }
+
+  /** Adds loops after one has got a job, since more jobs may be ready. */
+  #grow(): void {
+    for (let i = 0; i < _LOOPS_PER_JOB && this.#loops.size < this.#concurrency; i++) void this.#loop();
+  }
+}
+
+/** Passes a job to `work`, keeps it reserved meanwhile, and reports the outcome to the queue. */
+async function processJob<T>(
   cluster: Cluster,
   object: string,
   work: (job: ReservedJob<T>) => unknown,
   options: ConsumeOptions,
-  signal: AbortSignal,
+  reserved: _Job<T>,
 ): Promise<void> {
   const { seconds = 30, delay = 1, onError = (error: unknown) => console.error(error) } = options;
-  for (
-    let reserver = new _Reserver<T>(cluster, object, seconds, signal), reserved;
-    (reserved = await reserver.take());
-  ) {
-    const { sent, ...fields } = reserved;
-    const { id, receipt } = fields;
-    const lost = new AbortController();
-    const lease = keep(sent, seconds, lost, `job ${id}`, `${object}:extend`, (timeout) =>
-      cluster._call("renewal", [object, "extend", receipt, seconds], 1, timeout, timeout),
-    );
-    let settled: Promise<void> | undefined;
-    let settledBy: string | undefined;
-    let failing = false; // job.fail() was called, even if its delay was invalid
-    /**
-     * Ends the reservation, unless it has been ended. Retries for as long as it is valid; then the job is delivered
-     * again.
-     */
-    const settle = (method: string, ...args: number[]) => {
-      lease.stop();
-      settledBy ??= method;
-      const failed = (e: unknown) =>
-        _warnOfRefusal(`${object}:${method}`, e, "the job is delivered again when its reservation expires");
-      const responded = (valid: unknown) => {
-        if (valid !== false) return;
-        lost.abort(lockLost(`the reservation of job ${id} has ended`));
-        _warnOnce(
-          `${object}:${method} came after the job's reservation had ended, so it has no effect; ` +
-            "the job may be delivered again",
-        );
-      };
-      return (settled ??= cluster
-        ._call("write", [object, method, receipt, ...args], 1, seconds * 1000, lease.check())
-        .then(responded, failed));
-    };
-    const fail = async (given?: number) => {
-      const after = given === undefined ? delay : given;
-      failing = true;
-      if (!(after >= 0)) throw new globalThis.RangeError("the delay must be a number of seconds");
-      if (settledBy === "ack") {
-        _warnOnce(
-          "job.fail() has no effect after the handler has ended, which acknowledges the job: await it in the handler",
-        );
+  const { sent, ...fields } = reserved;
+  const { id, receipt } = fields;
+  const lost = new AbortController();
+  const lease = keep(sent, seconds, lost, `job ${id}`, `${object}:extend`, (timeout) =>
+    cluster._call("renewal", [object, "extend", receipt, seconds], 1, timeout, timeout),
+  );
+  let settled: Promise<void> | undefined;
+  let settledBy: string | undefined;
+  let failing = false; // job.fail() was called, even if its delay was invalid
+  /**
+   * Ends the reservation, unless it has been ended. Retries for as long as it is valid; then the job is delivered
+   * again.
+   */
+  const settle = (method: string, ...args: number[]) => {
+    lease.stop();
+    settledBy ??= method;
+    const failed = (e: unknown) => {
+      if (isOutage(e)) {
+        _warnOnce(`${object}:${method} got no response from the cluster, so the job may be delivered again`);
       }
-      await settle("fail", after);
+      _warnOfRefusal(`${object}:${method}`, e, "the job is delivered again when its reservation expires");
     };
-    const job: ReservedJob<T> = {
-      ...fields,
-      fail,
-      get signal() {
-        return (lease.check(), lost.signal);
-      },
+    const responded = (valid: unknown) => {
+      if (valid !== false) return;
+      lost.abort(lockLost(`the reservation of job ${id} has ended`));
+      _warnOnce(
+        `${object}:${method} came after the job's reservation had ended, so it has no effect; ` +
+          "the job may be delivered again",
+      );
     };
-    try {
-      await work(job);
-    } catch (error) {
-      try {
-        onError(error, job); // it may fail the job with another delay
-      } finally {
-        await settle("fail", delay);
-      }
+    return (settled ??= cluster
+      ._call("write", [object, method, receipt, ...args], 1, seconds * 1000, lease.check())
+      .then(responded, failed));
+  };
+  const fail = async (given?: number) => {
+    const after = given === undefined ? delay : given;
+    failing = true;
+    if (!(after >= 0)) throw new globalThis.RangeError("the delay must be a number of seconds");
+    if (settledBy === "ack") {
+      _warnOnce(
+        "job.fail() has no effect after the handler has ended, which acknowledges the job: await it in the handler",
+      );
     }
-    // After a loss, work may have stopped early.
-    await (failing || lost.signal.aborted ? settle("fail", delay) : settle("ack"));
+    await settle("fail", after);
+  };
+  const job: ReservedJob<T> = {
+    ...fields,
+    fail,
+    get signal() {
+      return (lease.check(), lost.signal);
+    },
+  };
+  try {
+    await work(job);
+  } catch (error) {
+    try {
+      onError(error, job); // it may fail the job with another delay
+    } finally {
+      await settle("fail", delay);
+    }
   }
+  // After a loss, work may have stopped early.
+  await (failing || lost.signal.aborted ? settle("fail", delay) : settle("ack"));
 }

@@ -23,6 +23,11 @@ export interface _Wait {
   signal: AbortSignal | undefined;
 }
 
+/** Whether a call that threw this may succeed later. */
+export function isOutage(e: unknown): boolean {
+  return e instanceof SyncshError && (e.status >= 503 || e.code === "session" || e.code === "forgotten");
+}
+
 /**
  * Repeats an attempt whenever a watch suggests that it may succeed. Resolves to null at the deadline or when aborted.
  */
@@ -47,9 +52,7 @@ export function until<T>(cluster: Cluster, wait: _Wait, attempt: () => Promise<T
           wait.connected = true;
           if (result !== null || now() >= wait.by) return result;
         } catch (e) {
-          const transient =
-            e instanceof SyncshError && (e.status >= 503 || e.code === "session" || e.code === "forgotten");
-          if (!transient || !wait.connected || now() >= wait.by) throw e;
+          if (!isOutage(e) || !wait.connected || now() >= wait.by) throw e;
           continue;
         }
         if (!listening) startListening();
