@@ -10,10 +10,12 @@
 --
 -- self.idle        key -> true; nil if no worker is listed
 -- self.idle_count
--- self.alarm       the timer; nil if none is set, and so are the fields below
+-- self.alarm       the timer; nil if none is set
 -- self.alarm_jobs  how many more jobs must be taken before it is due
--- self.woken       for how many of the ready jobs a worker has been woken
--- self.owed        how many `ready` events are still to be emitted; nil if none
+-- self.woken       while the alarm is set, for how many of the ready jobs a worker has been woken
+-- self.owed        how many `ready` events are still to be emitted
+--
+-- The last two exist from the first wait on, so that a job can return to the queue at a full quota.
 local idle = {}
 
 -- The alarm is the timer expire(0). No job has that receipt, so an earlier script ignores it.
@@ -39,6 +41,8 @@ function idle.add(self, key)
   self.idle = self.idle or {}
   self.idle[key] = true
   self.idle_count = count + 1
+  self.woken = self.woken or 0
+  self.owed = self.owed or 0
   return true
 end
 
@@ -84,18 +88,22 @@ local function forget_one_woken(self)
   end
 end
 
+local function owes(self)
+  return (self.owed or 0) > 0
+end
+
 local function emit_owed(self)
-  if self.owed then
+  if owes(self) then
     local count = math.min(self.owed, repaid_most)
     for _ = 1, count do
       emit("ready")
     end
-    self.owed = self.owed > count and self.owed - count or nil
+    self.owed = self.owed - count
   end
 end
 
 local function needs_alarm(self)
-  return self.owed or self.idle and self.ready_count > 0
+  return owes(self) or self.idle and self.ready_count > 0
 end
 
 -- Replaces the alarm with one for the jobs that are ready now, if it would have anything to do.
@@ -109,7 +117,6 @@ local function reset_alarm(self, seconds)
   else
     self.alarm = nil
     self.alarm_jobs = nil
-    self.woken = nil
   end
 end
 
@@ -127,7 +134,7 @@ end
 function idle.job_taken(self)
   forget_one_woken(self)
   self.alarm_jobs = self.alarm_jobs - 1
-  local only_for_owed = self.owed and self.ready_count == 0
+  local only_for_owed = owes(self) and self.ready_count == 0
   if self.alarm_jobs == 0 and not only_for_owed then
     reset_alarm(self, grace)
   end
