@@ -76,6 +76,7 @@ func Run(ctx context.Context, c *client.Client, o Options) (*Report, error) {
 	u.completeReport()
 	switch {
 	case err == nil:
+		u.sweep(ctx, plan)
 		return &u.report, u.showOutcome(plan)
 	case errors.Is(err, errUnknown):
 		return &u.report, err
@@ -125,6 +126,18 @@ func (u *run) repair(ctx context.Context) (*undo.Plan, error) {
 		}
 	}
 	return nil, fmt.Errorf("%d attempts have failed: %w", attemptsMax, lost.error)
+}
+
+// sweep makes each repaired kv set its timer for the ttls that it now has.
+func (u *run) sweep(ctx context.Context, plan *undo.Plan) {
+	if u.DryRun {
+		return
+	}
+	for _, object := range plan.Sweeps() {
+		if _, err := u.client.Call(ctx, object, undo.SweepMethod); err != nil {
+			u.printf("%s may keep expired keys in memory: %s; run 'syncsh call %[1]s %[3]s'", object, tty.Harmless(err.Error()), undo.SweepMethod)
+		}
+	}
 }
 
 // commandBytesMax leaves room for the headers in the largest command.

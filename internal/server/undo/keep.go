@@ -16,6 +16,9 @@ func (r *Replay) keepsObject(name string) bool {
 
 // keep copies to the ideal machine whatever is kept at or below a path that either machine has written.
 func (r *Replay) keep(written path) error {
+	if err := r.keepSweep(written); err != nil {
+		return err
+	}
 	for _, kept := range r.mistake.keep {
 		p := written
 		if hasPrefix(kept.Path, written) {

@@ -7,7 +7,7 @@ import "slices"
 // found nothing: see followAmbiguous.
 var setters = map[string][]string{
 	"dict":        {"pop", "set"},
-	"kv":          {"pop", "put", "set"},
+	"kv":          {"pop", "put", "set", SweepMethod},
 	"leaderboard": {"add", "best", "remove", "set"},
 }
 

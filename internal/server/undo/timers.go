@@ -95,6 +95,9 @@ func (r *Replay) settleTimers(s *step) {
 			continue
 		}
 		r.ideal.RemoveTimer(id)
+		if r.isSweep(own) {
+			continue
+		}
 		if r.keepsObject(own.Object) {
 			r.keptDamage[own.Object] = true
 		} else {
@@ -155,6 +158,8 @@ func (r *Replay) compareTimer(id int64, s *step) {
 	evicted := real.ID == 0 && failed && !isKnown && !slices.Contains(s.real.Cancelled, id)
 	equal := real.ID == ideal.ID && bytes.Equal(real.Args, ideal.Args)
 	switch {
+	case r.isSweep(real), r.isSweep(ideal):
+		r.ideal.CopyTimer(id, r.real)
 	case r.keepsObject(real.Object), r.keepsObject(ideal.Object):
 		if !equal && !evicted {
 			r.keptDamage[cmp.Or(real.Object, ideal.Object)] = true
