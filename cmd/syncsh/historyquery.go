@@ -180,10 +180,3 @@ func (p *asked) now() (uint64, error) {
 	noteTorn(torn) // not a doubt, because a running node may be in the middle of the write
 	return last, nil
 }
-
-func logTime(ms int64) string {
-	if ms == 0 {
-		return "before the first call"
-	}
-	return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z")
-}
