@@ -10,6 +10,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/cli/shell/luatable"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/luastd"
 )
@@ -129,7 +130,7 @@ func errorMetatable(l *lua.LState) *lua.LTable {
 	return functions(l, luastd.Library{
 		"__index": func(l *lua.LState) int {
 			if raised, ok := l.CheckTable(1).RawGetString("value").(*lua.LTable); ok {
-				return Return(l, raised.RawGet(l.Get(2)))
+				return Return(l, luatable.Get(raised, l.Get(2)))
 			}
 			return Return(l, lua.LNil)
 		},

@@ -13,6 +13,7 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
+	"github.com/syncsh/syncsh/internal/cli/shell/luatable"
 	"github.com/syncsh/syncsh/internal/diag"
 	"github.com/syncsh/syncsh/internal/lua/luastd"
 )
@@ -52,7 +53,7 @@ func (s *Session) luaHTTP(l *lua.LState, method, body string, optionsAt int) int
 		l.ArgError(1, err.Error())
 	}
 	if headers, ok := options.RawGetString("headers").(*lua.LTable); ok {
-		headers.ForEach(func(k, v lua.LValue) {
+		luatable.ForEach(headers, func(k, v lua.LValue) {
 			req.Header.Set(k.String(), v.String())
 		})
 		if host := req.Header.Get("Host"); host != "" { // net/http ignores it among the headers

@@ -6,6 +6,7 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
+	"github.com/syncsh/syncsh/internal/cli/shell/luatable"
 	"github.com/syncsh/syncsh/internal/diag"
 	"github.com/syncsh/syncsh/internal/lua/luastd"
 )
@@ -23,7 +24,7 @@ func (s *Session) openUsages() {
 func (s *Session) checked(u luastd.Usage, f lua.LGFunction) lua.LGFunction {
 	return func(l *lua.LState) int {
 		if options, ok := l.Get(u.OptionsAt).(*lua.LTable); ok {
-			for k, v := options.Next(lua.LNil); k != lua.LNil; k, v = options.Next(k) {
+			for k, v := range luatable.Pairs(options) {
 				if text := u.WrongOption(s.Text(k), typeName(v)); text != "" {
 					s.warn(l, diag.IgnoredArgument, "%s", text)
 				}

@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	lua "github.com/yuin/gopher-lua"
+
+	"github.com/syncsh/syncsh/internal/cli/shell/luatable"
 )
 
 // A moduleFile is what require has read for a module.
@@ -56,9 +58,9 @@ func (s *Session) RenewModules(ctx context.Context) error {
 // reassign sets the globals and top-level locals that hold one value to another.
 func (s *Session) reassign(old, now lua.LValue) {
 	globals := s.lua.G.Global
-	globals.ForEach(func(name, value lua.LValue) {
+	luatable.ForEach(globals, func(name, value lua.LValue) {
 		if value == old {
-			globals.RawSet(name, now)
+			luatable.Set(globals, name, now)
 		}
 	})
 	for _, v := range s.locals.Range {

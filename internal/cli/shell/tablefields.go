@@ -5,6 +5,7 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
+	"github.com/syncsh/syncsh/internal/cli/shell/luatable"
 	"github.com/syncsh/syncsh/internal/lua/luatoken"
 )
 
@@ -60,11 +61,11 @@ func fieldNamed(token luatoken.Token) (field lua.LValue, ok bool) {
 func withFields(t *lua.LTable, fields []lua.LValue) *lua.LTable {
 	out := &lua.LTable{Metatable: lua.LNil}
 	setForm(out, formOf(t))
-	t.ForEach(func(key, value lua.LValue) {
+	luatable.ForEach(t, func(key, value lua.LValue) {
 		if record, ok := value.(*lua.LTable); ok {
 			chosen := &lua.LTable{Metatable: lua.LNil}
 			for _, name := range fields {
-				if v := record.RawGet(name); v != lua.LNil {
+				if v := luatable.Get(record, name); v != lua.LNil {
 					_ = setField(chosen, name, v) // the record has this key, so it is valid
 				}
 			}

@@ -9,6 +9,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/cli/shell/luatable"
 	"github.com/syncsh/syncsh/internal/command"
 )
 
@@ -122,17 +123,17 @@ func withValue(v lua.LValue, unread unreadTables, path []lua.LValue, value lua.L
 		t, unread = shallowCopy(t), unreadTables{}
 	}
 	key := path[0]
-	if value, unread[key] = withValue(t.RawGet(key), unread[key], path[1:], value); unread[key] == nil {
+	if value, unread[key] = withValue(luatable.Get(t, key), unread[key], path[1:], value); unread[key] == nil {
 		delete(unread, key)
 	}
-	t.RawSet(key, value)
+	luatable.Set(t, key, value)
 	return t, unread
 }
 
 func shallowCopy(t *lua.LTable) *lua.LTable {
 	c := sizedTable(0, 0)
-	for k, v := t.Next(lua.LNil); k != lua.LNil; k, v = t.Next(k) {
-		c.RawSet(k, v)
+	for k, v := range luatable.Pairs(t) {
+		luatable.Set(c, k, v)
 	}
 	setForm(c, formOf(t))
 	return c

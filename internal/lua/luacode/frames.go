@@ -35,8 +35,11 @@ func framePointers() (current, function, parent uintptr) {
 	return lacks("chain of frames"), 0, 0
 }
 
+// Running returns the innermost frame.
+func Running(L *lua.LState) Frame { return Frame{L, *field[unsafe.Pointer](L, currentAt)} }
+
 // Caller returns the frame that called the running Go function.
-func Caller(L *lua.LState) Frame { return Frame{L, *field[unsafe.Pointer](L, currentAt)}.Parent() }
+func Caller(L *lua.LState) Frame { return Running(L).Parent() }
 
 // Exists reports whether f is a valid frame, rather than the outermost frame's parent.
 func (f Frame) Exists() bool { return f.at != nil }
@@ -58,6 +61,19 @@ func (f Frame) Self() lua.LValue {
 	if fn := f.Function(); fn.IsG || fn.Proto.NumParameters == 0 {
 		return lua.LNil
 	}
-	registers := *(*[]lua.LValue)(unsafe.Add(*field[unsafe.Pointer](f.l, stackAt), registersAt))
-	return registers[*(*int)(unsafe.Add(f.at, localsAt))]
+	return f.Registers()[0]
+}
+
+// Registers returns the value stack from the first register of f onwards.
+func (f Frame) Registers() []lua.LValue {
+	stack := *(*[]lua.LValue)(unsafe.Add(*field[unsafe.Pointer](f.l, stackAt), registersAt))
+	return stack[*(*int)(unsafe.Add(f.at, localsAt)):]
+}
+
+// SetRegister stores the result of an instruction. Like the VM, it raises the stack's height
+// to include the register.
+func (f Frame) SetRegister(register int, v lua.LValue) {
+	f.Registers()[register] = v
+	height := (*int)(unsafe.Add(*field[unsafe.Pointer](f.l, stackAt), heightAt))
+	*height = max(*height, *(*int)(unsafe.Add(f.at, localsAt))+register+1)
 }

@@ -18,11 +18,6 @@ var (
 	nextAt    = fieldOffset[lua.Upvalue, *lua.Upvalue]("next")
 	pcAt      = frameOffset("Pc")
 
-	arrayAt   = fieldOffset[lua.LTable, []lua.LValue]("array")
-	keysAt    = fieldOffset[lua.LTable, []lua.LValue]("keys")
-	dictAt    = fieldOffset[lua.LTable, map[lua.LValue]lua.LValue]("dict")
-	strdictAt = fieldOffset[lua.LTable, map[string]lua.LValue]("strdict")
-
 	stackAt, registersAt, heightAt = stackOffsets()
 )
 
@@ -94,23 +89,30 @@ func pcOf(d *lua.Debug) int {
 
 func field[F, T any](v *T, at uintptr) *F { return (*F)(unsafe.Add(unsafe.Pointer(v), at)) }
 
-// Array returns a table's array part, with LNil in the holes. It must not be modified.
-func Array(t *lua.LTable) []lua.LValue { return *field[[]lua.LValue](t, arrayAt) }
-
-// HashKeys returns every key that a table's hash part has ever had, in order of first
-// insertion. The slice only grows, and must not be modified.
-func HashKeys(t *lua.LTable) []lua.LValue { return *field[[]lua.LValue](t, keysAt) }
-
-// Entries returns the number of entries in a table.
-func Entries(t *lua.LTable) int {
-	n := len(*field[map[lua.LValue]lua.LValue](t, dictAt)) + len(*field[map[string]lua.LValue](t, strdictAt))
-	for _, v := range Array(t) {
-		if v != lua.LNil {
-			n++
-		}
-	}
-	return n
+// TableParts has the layout of a lua.LTable.
+type TableParts struct {
+	Metatable lua.LValue
+	Array     []lua.LValue              // the values of the keys from 1, with LNil in the holes
+	Dict      map[lua.LValue]lua.LValue // the other keys, except for strings
+	StrDict   map[string]lua.LValue
+	Keys      []lua.LValue       // every key that the two maps have had, in order of first insertion
+	K2I       map[lua.LValue]int // the position of each key in Keys
 }
+
+func init() {
+	ours, theirs := reflect.TypeFor[TableParts](), reflect.TypeFor[lua.LTable]()
+	same := ours.NumField() == theirs.NumField()
+	for i := 0; same && i < ours.NumField(); i++ {
+		a, b := ours.Field(i), theirs.Field(i)
+		same = strings.EqualFold(a.Name, b.Name) && a.Type == b.Type
+	}
+	if !same {
+		lacks("table with the expected fields")
+	}
+}
+
+// PartsOf exposes the fields of a table.
+func PartsOf(t *lua.LTable) *TableParts { return (*TableParts)(unsafe.Pointer(t)) }
 
 // setNames stores a function's constants as Go strings, for the instructions on globals.
 func setNames(p *lua.FunctionProto) {
