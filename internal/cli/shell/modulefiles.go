@@ -79,10 +79,12 @@ func (s *Session) loadFirst(l *lua.LState, module string, files []string) int {
 			continue
 		}
 		s.required[module] = moduleFile{file, string(source)}
-		if s.load(l, string(source), file) == 2 {
-			l.RaiseError("%s", l.Get(-1).String())
+		proto, err := compileModule(file, string(source))
+		if err != nil {
+			l.RaiseError("%s", err.Error())
 		}
-		return 1
+		s.Review(file, 1, string(source))
+		return Return(l, l.NewFunctionFromProto(proto))
 	}
 	return Return(l, lua.LString(missing.String()))
 }
