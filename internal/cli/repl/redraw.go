@@ -62,7 +62,7 @@ func (c *Console) redraw(ctx context.Context, period time.Duration, expr string)
 		if err != nil {
 			lines = append(lines, strings.Split(shell.ErrorText(err, false), "\n")...)
 		} else {
-			lines = append(lines, p.Lines(values, false)...)
+			lines = append(lines, p.Lines(values)...)
 		}
 		return at.draw(lines)
 	})

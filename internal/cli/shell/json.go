@@ -1,6 +1,7 @@
 package shell
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -16,8 +17,8 @@ import (
 )
 
 // JSON encodes a Lua value as one line of plain JSON, without jsonvalue's extensions.
-func JSON(v lua.LValue) (string, error) {
-	b, err := jsonData(v)
+func JSON(ctx context.Context, v lua.LValue) (string, error) {
+	b, err := jsonData(ctx, v)
 	if err != nil {
 		return "", err
 	}
@@ -27,11 +28,11 @@ func JSON(v lua.LValue) (string, error) {
 
 // resultsJSON encodes the results of a call as one JSON value: null for no results, the
 // value itself for one, and an array for several.
-func resultsJSON(values []lua.LValue) (string, error) {
+func resultsJSON(ctx context.Context, values []lua.LValue) (string, error) {
 	list := make([]json.RawMessage, len(values))
 	for i, v := range values {
 		var err error
-		if list[i], err = plainValue(v); err != nil {
+		if list[i], err = plainValue(ctx, v); err != nil {
 			return "", err
 		}
 	}
@@ -47,8 +48,8 @@ func resultsJSON(values []lua.LValue) (string, error) {
 }
 
 // plainValue encodes a Lua value as JSON by the rules of package jsonvalue.
-func plainValue(v lua.LValue) (json.RawMessage, error) {
-	b, err := jsonData(v)
+func plainValue(ctx context.Context, v lua.LValue) (json.RawMessage, error) {
+	b, err := jsonData(ctx, v)
 	if err != nil {
 		return nil, err
 	}
@@ -56,8 +57,8 @@ func plainValue(v lua.LValue) (json.RawMessage, error) {
 }
 
 // jsonData encodes v as msgpack, for conversion to JSON.
-func jsonData(v lua.LValue) ([]byte, error) {
-	b, err := encoder{anyTable: true}.value(nil, v, "", 0)
+func jsonData(ctx context.Context, v lua.LValue) ([]byte, error) {
+	b, err := encoder{anyTable: true, guard: textGuard(ctx, v)}.value(nil, v, "", 0)
 	if no := (*notData)(nil); errors.As(err, &no) {
 		if p := proxyIn(no.value); p != nil {
 			return nil, fmt.Errorf("a cluster object %w; encode its fields instead, such as %s.FIELD", jsonvalue.ErrStrict, p.name)
@@ -69,7 +70,7 @@ func jsonData(v lua.LValue) ([]byte, error) {
 
 // plainOrText is like plainValue, but falls back to Lua notation if v cannot be encoded.
 func plainOrText(v lua.LValue) any {
-	plain, err := plainValue(v)
+	plain, err := plainValue(context.Background(), v)
 	if err != nil {
 		return Format(v)
 	}
@@ -85,7 +86,7 @@ func plainList(values []lua.LValue) []any {
 }
 
 func luaEncode(l *lua.LState) int {
-	text, err := JSON(l.Get(1))
+	text, err := JSON(l.Context(), l.Get(1))
 	if err != nil {
 		l.RaiseError("json.encode: %s", err.Error())
 	}

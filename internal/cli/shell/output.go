@@ -52,8 +52,9 @@ func (s *Session) printResults(values []lua.LValue) error {
 			return nil
 		}
 	}
+	ctx := s.sched.current.ctx
 	if s.JSON.Load() {
-		text, err := resultsJSON(values)
+		text, err := resultsJSON(ctx, values)
 		if err != nil {
 			return &LuaError{Text: "the code ran, but its result can't be printed as JSON: " + err.Error()}
 		}
@@ -67,10 +68,13 @@ func (s *Session) printResults(values []lua.LValue) error {
 	var lines []string
 	if p := s.conf.Pretty; p != nil {
 		s.results = values
-		lines = p.Lines(values, false)
+		lines = p.Lines(values)
 	} else {
 		_, person := s.conf.Out.(tty.Guard)
-		lines = formatResults(values, person)
+		var err error
+		if lines, err = formatResults(ctx, values, person); err != nil {
+			return &LuaError{Text: "the code ran, but its result can't be printed: " + err.Error()}
+		}
 	}
 	return s.printLine(strings.Join(lines, "\n")) // a single write, since readline redraws after each one
 }
@@ -91,7 +95,11 @@ func (s *Session) Results(ctx context.Context) (text string, err error) {
 			return err
 		}
 		values, err := s.wholeResults(t.thread)
-		text = strings.Join(p.Lines(values, true), "\n") + "\n"
+		if err != nil {
+			return err
+		}
+		lines, err := p.allLines(t.ctx, values)
+		text = strings.Join(lines, "\n") + "\n"
 		return err
 	})
 	return text, err

@@ -59,7 +59,7 @@ func TestPretty(t *testing.T) {
 			values := evaluate(t, c.in)
 			for _, colours := range []bool{false, true} {
 				p := Pretty{Width: func() int { return 30 }, Colours: colours}
-				got := strings.Join(p.Lines(values, false), "\n")
+				got := strings.Join(p.Lines(values), "\n")
 				if colours != strings.Contains(got, "\x1b[") {
 					t.Errorf("colours %v: %q", colours, got)
 				}
@@ -82,23 +82,23 @@ func TestPrettyCut(t *testing.T) {
 		{"nested", "(function() local t = {} for i = 1, 100 do t['k' .. i] = {{{('x'):rep(50)}}} end return t end)()", 702},
 	} {
 		values := evaluate(t, c.in)
-		got := p.Lines(values, false)
+		got := p.Lines(values)
 		if len(got) != prettyLinesMax+1 || got[prettyLinesMax] != cutText {
 			t.Errorf("%s: %d lines, the last %q", c.name, len(got), got[len(got)-1])
 		}
-		if got := p.Lines(values, true); len(got) != c.wantAllLines {
+		if got, _ := p.allLines(t.Context(), values); len(got) != c.wantAllLines {
 			t.Errorf("%s: all are %d lines, want %d", c.name, len(got), c.wantAllLines)
 		}
 	}
-	short := p.Lines(evaluate(t, "{data = (function() local t = {} for i = 1, 23 do t['k' .. i] = '語' end return t end)()}"), false)
+	short := p.Lines(evaluate(t, "{data = (function() local t = {} for i = 1, 23 do t['k' .. i] = '語' end return t end)()}"))
 	if got := strings.Join(short[:4], "\n"); len(short) != 8+4 || !strings.HasPrefix(got, "{\n  data = {  -- 23 values\n    k1 = \"語\",  k10 = \"語\", k11 = \"語\",\n    k12 = ") {
 		t.Errorf("short values: %d lines, %s", len(short), got)
 	}
 	long := evaluate(t, "{('x'):rep(5000)}")
-	if got := p.Lines(long, false); len(got) != 4 || got[3] != cutText || len(got[1]) > prettyTextMax+10 {
+	if got := p.Lines(long); len(got) != 4 || got[3] != cutText || len(got[1]) > prettyTextMax+10 {
 		t.Errorf("long string: %d lines of %d bytes", len(got), len(got[1]))
 	}
-	if got := p.Lines(long, true); len(got) != 3 || !strings.Contains(got[1], strings.Repeat("x", 5000)) {
+	if got, _ := p.allLines(t.Context(), long); len(got) != 3 || !strings.Contains(got[1], strings.Repeat("x", 5000)) {
 		t.Errorf("long string, all of it: %d lines", len(got))
 	}
 }

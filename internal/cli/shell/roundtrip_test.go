@@ -47,14 +47,14 @@ func TestValuesRoundTrip(t *testing.T) {
 		sent, _ := encoder{}.value(nil, v, "", 0)
 		d := codec.NewDecoder(sent)
 		back, _ := decodeValue(&d, 0)
-		if got, err := plainValue(back); string(got) != text {
+		if got, err := plainValue(t.Context(), back); string(got) != text {
 			t.Fatalf("%s came back as %s (%v)", text, got, err)
 		}
 		if err := l.DoString("math.huge = 1/0; return " + Format(back)); err != nil {
 			t.Fatal(err)
 		}
 		// Lua writes both an empty array and an empty map as {}, so [] reads back as {}.
-		if got, _ := plainValue(l.Get(-1)); string(got) != strings.ReplaceAll(text, "[]", "{}") {
+		if got, _ := plainValue(t.Context(), l.Get(-1)); string(got) != strings.ReplaceAll(text, "[]", "{}") {
 			t.Fatalf("%s is printed as %s, which reads as %s", text, Format(back), got)
 		}
 		l.Pop(1)

@@ -41,7 +41,7 @@ func TestFormat(t *testing.T) {
 		if got := Format(v); got != c.want {
 			t.Errorf("%s: %s, want %s", c.expr, got, c.want)
 		}
-		if got, err := JSON(v); got != c.json || (err != nil) != (c.json == "") {
+		if got, err := JSON(t.Context(), v); got != c.json || (err != nil) != (c.json == "") {
 			t.Errorf("%s: JSON %s %v, want %s", c.expr, got, err, c.json)
 		}
 		// Encoding and decoding the value returns it unchanged.
@@ -66,7 +66,7 @@ func TestFormatCycle(t *testing.T) {
 	if _, err := (encoder{}).value(nil, tb, "value", 0); err == nil {
 		t.Fatal("a table inside itself was sent")
 	}
-	if _, err := JSON(tb); err == nil {
+	if _, err := JSON(t.Context(), tb); err == nil {
 		t.Fatal("a table inside itself was written")
 	}
 }

@@ -1,0 +1,204 @@
+package shell
+
+import (
+	"context"
+	"math"
+	"slices"
+	"strings"
+
+	lua "github.com/yuin/gopher-lua"
+
+	"github.com/syncsh/syncsh/internal/cli/shell/luatable"
+	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/lualib"
+)
+
+// keySuffix formats k as a path element, such as .name or [5].
+func keySuffix(k lua.LValue) string {
+	text := keyText(k)
+	if text[0] != '[' {
+		return "." + text
+	}
+	return text
+}
+
+// Format returns v in Lua notation on one line, with table keys in canonical order. A table that
+// is too large for that is abridged.
+func Format(v lua.LValue) string {
+	text, err := formatWhole(context.Background(), v)
+	if err != nil {
+		return Abridge(v, prettyTextMax)
+	}
+	return text
+}
+
+// formatWhole is like Format, but fails if v is too large or ctx is done.
+func formatWhole(ctx context.Context, v lua.LValue) (string, error) {
+	f := formatter{bytesMax: math.MaxInt, guard: textGuard(ctx, v)}
+	f.value(v, nil)
+	return f.String(), f.err
+}
+
+// Abridge is like Format, but replaces everything beyond bytesMax with an ellipsis.
+func Abridge(v lua.LValue, bytesMax int) string {
+	text, whole := formatWithin(v, bytesMax, nil)
+	if !whole {
+		return clipText(text, bytesMax) + "..."
+	}
+	return text
+}
+
+// formatWithin is like Format, but stops once the text exceeds bytesMax. The outer slice
+// holds the enclosing tables. A cycle is written as {...}.
+func formatWithin(v lua.LValue, bytesMax int, outer []*lua.LTable) (text string, whole bool) {
+	f := formatter{bytesMax: bytesMax}
+	f.value(v, outer)
+	return f.String(), f.Len() <= bytesMax
+}
+
+type formatter struct {
+	strings.Builder
+	bytesMax int
+	guard    *sizeGuard
+	cycles   int // the number of times that {...} was written
+	err      error
+}
+
+// full reports whether formatting must stop.
+func (f *formatter) full() bool {
+	if f.err == nil {
+		f.err = f.guard.check(f.Len())
+	}
+	if f.cycles > cyclesMax {
+		f.err = errTextTooLarge
+	}
+	return f.err != nil || f.Len() > f.bytesMax
+}
+
+func (f *formatter) value(v lua.LValue, outer []*lua.LTable) {
+	switch v := v.(type) {
+	case lua.LNumber:
+		f.WriteString(lualib.NumberLiteral(float64(v)))
+	case lua.LString:
+		f.WriteString(lualib.StringLiteral(string(v)))
+	case *lua.LTable:
+		f.table(v, outer)
+	case *lua.LUserData:
+		f.WriteString(userdataText(v))
+	case *lua.LFunction:
+		f.WriteString("function")
+	default:
+		f.WriteString(v.String())
+	}
+}
+
+func (f *formatter) table(t *lua.LTable, outer []*lua.LTable) {
+	if recursive(t, outer) {
+		f.WriteString("{...}")
+		f.cycles++
+		return
+	}
+	outer = append(outer, t)
+	n, keys := tableKeys(t)
+	sep := "{"
+	for i := 1; i <= n && !f.full(); i++ {
+		f.WriteString(sep)
+		f.value(luatable.Item(t, i), outer)
+		sep = ", "
+	}
+	for _, k := range keys {
+		if f.full() {
+			return
+		}
+		f.WriteString(sep)
+		f.key(k, outer)
+		f.WriteString(" = ")
+		f.value(luatable.Get(t, k), outer)
+		sep = ", "
+	}
+	f.WriteString(strings.TrimSuffix(sep, ", ") + "}")
+}
+
+func (f *formatter) key(k lua.LValue, outer []*lua.LTable) {
+	t, isTable := k.(*lua.LTable)
+	if !isTable {
+		f.WriteString(keyText(k))
+		return
+	}
+	f.WriteString("[")
+	f.table(t, outer)
+	f.WriteString("]")
+}
+
+// recursive reports whether t is its own ancestor or is nested too deeply to print.
+func recursive(t *lua.LTable, outer []*lua.LTable) bool {
+	return slices.Contains(outer, t) || len(outer) >= depthMax
+}
+
+// keyText formats k as in a table constructor.
+func keyText(k lua.LValue) string {
+	if s, ok := k.(lua.LString); ok && lualib.IsName(string(s)) {
+		return string(s)
+	}
+	if k.Type() == lua.LTTable {
+		return "[" + Abridge(k, prettyTextMax) + "]"
+	}
+	return "[" + Format(k) + "]"
+}
+
+// formatResults formats results one per line. A single string is normally left unquoted,
+// for use by programs. If the output is for a person, the string is quoted, so that "5" can
+// be distinguished from 5.
+func formatResults(ctx context.Context, values []lua.LValue, person bool) ([]string, error) {
+	if text, ok := values[0].(lua.LString); ok && len(values) == 1 && !person {
+		return []string{string(text)}, nil
+	}
+	return formatEach(ctx, values)
+}
+
+func formatEach(ctx context.Context, values []lua.LValue) ([]string, error) {
+	texts := make([]string, len(values))
+	for i, v := range values {
+		var err error
+		if texts[i], err = formatWhole(ctx, v); err != nil {
+			return nil, err
+		}
+	}
+	return texts, nil
+}
+
+func formatList(values []lua.LValue) string {
+	texts := make([]string, len(values))
+	for i, v := range values {
+		texts[i] = Format(v)
+	}
+	return strings.Join(texts, ", ")
+}
+
+// StateText formats the object state in r as one line, truncated to bytesMax bytes.
+func StateText(r command.Result, bytesMax int) string {
+	list, err := decodeValues(r.Values)
+	if err != nil || len(list) != 1 {
+		return ""
+	}
+	text, whole := formatWithin(list[0], bytesMax, nil)
+	if !whole {
+		return clipText(strings.TrimPrefix(text, "{"), bytesMax) + "..."
+	}
+	return strings.TrimSuffix(strings.TrimPrefix(text, "{"), "}")
+}
+
+// ValueText formats an encoded value as one line of Lua. If that exceeds bytesMax bytes, it
+// is truncated and ends with an ellipsis.
+func ValueText(encoded []byte, bytesMax int) (text string, whole bool) {
+	d := codec.NewDecoder(encoded)
+	v, err := decodeValue(&d, 0)
+	if err != nil {
+		return "(" + err.Error() + ")", true
+	}
+	if text, whole = formatWithin(v, bytesMax, nil); !whole {
+		text = clipText(text, bytesMax) + "..."
+	}
+	return text, whole
+}
