@@ -29,5 +29,5 @@
 // session.go defines Session, task.go the scheduler, and objects.go the object proxies.
 // fields.go and paging.go read state, io.go and file.go implement I/O, local.go runs local
 // methods, and compile.go compiles input. catalog.go, output.go, work.go and diagnostics.go
-// each have one part of a Session's state.
+// each have one part of a Session's state. Tables are read and written through package luatable.
 package shell

@@ -173,7 +173,11 @@ func (s *Session) failure(ctx context.Context, err error) error {
 		}
 		return ErrInterrupted
 	}
-	return s.luaError(err)
+	err = s.luaError(err)
+	if ctx.Err() != nil { // formatting a large table was interrupted
+		return s.failure(ctx, err)
+	}
+	return err
 }
 
 // luaError converts what Lua code has raised into the error to report.

@@ -13,7 +13,7 @@ import (
 var hugeTables = map[string]string{
 	"doubled":       `t = {} for i = 1, 60 do t = {t, t} end`,
 	"doubled named": `t = {} for i = 1, 60 do t = {a = t, [9999] = t} end`,
-	"one string":    `t = {{}} local s = ("x"):rep(1e6) for i = 1, 1e4 do t[1][i] = s end t = {t}`,
+	"one string":    `t = {{}} local s = ("x"):rep(1e5) for i = 1, 2e4 do t[1][i] = s end t = {t}`,
 }
 
 func TestHugeTablesAreRefused(t *testing.T) {

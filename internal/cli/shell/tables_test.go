@@ -46,6 +46,21 @@ func TestScatteredKeys(t *testing.T) {
 	}
 }
 
+// A loop visits the keys that it adds, even after the table has forgotten those that it removed.
+func TestPairsAsWorklist(t *testing.T) {
+	s, out := newTestSession(t, shelltest.New())
+	const code = `for _, todo in ipairs({{1}, {first = 1}}) do
+		for k, n in pairs(todo) do
+			todo[k] = nil
+			if n < 3000 then todo["job-" .. n] = n + 1 else print(n) end
+		end
+	end`
+	err := s.Run(t.Context(), "main.lua", code, nil)
+	if got, want := out.Take(), "3000\n3000\n"; err != nil || got != want {
+		t.Errorf("got %q, %v, want %q", got, err, want)
+	}
+}
+
 // An array that reached up to the key would take 4 MB for each table.
 func TestScatteredKeysTakeLittleMemory(t *testing.T) {
 	s, _ := newTestSession(t, shelltest.New())

@@ -33,6 +33,7 @@ type annex struct {
 	arrayGap  gap
 	history   keyHistory
 	index     keyIndex
+	listLoop  cursor // see listIterator
 }
 
 func (*annex) String() string       { return "annex" }

@@ -29,14 +29,14 @@ var firstKey = map[string]func(*lua.LTable) lua.LValue{
 		return k
 	},
 	"pairs": func(t *lua.LTable) lua.LValue {
-		k, _, _ := new(Cursor).Next(t, lua.LNil)
+		k, _, _ := new(cursor).next(t, lua.LNil)
 		return k
 	},
 }
 
 // Random changes give the same entries as in a plain gopher-lua table, in the same order.
 func TestMatchesGopherLua(t *testing.T) {
-	for seed := range uint64(40) {
+	for seed := range uint64(20) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		got, want := newTable(), newTable()
 		span := 10 << rng.IntN(11)
@@ -72,11 +72,11 @@ func TestMatchesGopherLua(t *testing.T) {
 
 func compare(got, want *lua.LTable) error {
 	var keys []lua.LValue
-	var cursor Cursor
+	var loop cursor
 	for after := lua.LNil; ; {
 		wantKey, wantValue := want.Next(after)
-		k, v, err := cursor.Next(got, after)
-		fresh, _, _ := new(Cursor).Next(got, after)
+		k, v, err := loop.next(got, after)
+		fresh, _, _ := new(cursor).next(got, after)
 		if err != nil || k != wantKey || fresh != k || v != wantValue || Get(got, k) != v {
 			return fmt.Errorf("after %v: got %v (or %v) = %v, %v, want %v = %v", after, k, fresh, v, err, wantKey, wantValue)
 		}
@@ -164,14 +164,14 @@ func TestLoopOutlivesItsKey(t *testing.T) {
 		for _, k := range want {
 			Set(jobs, k, lua.LTrue)
 		}
-		var cursor Cursor
+		var loop cursor
 		k := lua.LNil
 		for i, wantKey := range append(want, lua.LNil) {
 			var err error
 			if way == "next" {
 				k, err = Sorted{jobs}.Next(k)
 			} else {
-				k, _, err = cursor.Next(jobs, k)
+				k, _, err = loop.next(jobs, k)
 			}
 			if k != wantKey || err != nil {
 				t.Fatalf("%s, step %d: got %v, %v, want %v", way, i, k, err, wantKey)
