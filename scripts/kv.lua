@@ -13,6 +13,7 @@
 local KV = object "kv"
 
 local tables = require("lib.tables")
+local table_range = rawget(table, "range")   -- nil at machine version 1
 
 local ttl_most = 1e9                         -- seconds; the longest delay of a timer
 local sweep_batch = 20                       -- keys per call; one log entry may have 256 such calls
@@ -269,7 +270,7 @@ end
 -- Returns a has_expired(key) for ascending keys within the bounds. It reads their ttls as one
 -- range, because a live query with thousands of lookups would run again after every write.
 local function expiry_test(self, bounds)
-  local next_ttl = table.range(self.expires, bounds)
+  local next_ttl = table_range(self.expires, bounds)
   local reached, time = next_ttl()
   local soonest = math.huge                  -- of the times that have not passed
   return function(key)
@@ -294,7 +295,9 @@ end
 ---@param after? string
 ---@return any[][] entries
 function KV.query:range(prefix, limit, after)
-  if type(prefix) ~= "string" then
+  if not table_range then
+    error("kv:range: requires machine version 2; finish the cluster's upgrade", 0)
+  elseif type(prefix) ~= "string" then
     error("kv:range(prefix, limit, after): prefix must be a string, not " .. type(prefix), 0)
   elseif limit ~= nil and type(limit) ~= "number" then
     error("kv:range(prefix, limit, after): limit must be a number, not " .. type(limit), 0)
@@ -305,7 +308,7 @@ function KV.query:range(prefix, limit, after)
   local entries, count = {}, 0
   local bounds = {prefix = prefix, from = after}
   local is_expired = self.expires and expiry_test(self, bounds)
-  for key, value in table.range(self.data, bounds) do
+  for key, value in table_range(self.data, bounds) do
     if count >= limit then
       break
     end
