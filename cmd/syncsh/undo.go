@@ -36,8 +36,8 @@ with it. --fix replaces only the scripts that both deploys changed.
 
 FROM..TO selects the calls and chunks in that range, both ends included, that pass
 the filters after it: --by, --method or both. Names match exactly. Among several
-calls, those that failed are passed over. If another undo has run since the
-mistake, add its arguments to this one.
+calls, those that failed are passed over. If other undos have run since the
+mistake, the command prints the arguments to add. An undo can itself be undone.
 
 A replayed call has its real index, time, random numbers, caller and timer ids.
 Timers fire when they really did. Those that the mistake set are cancelled, and

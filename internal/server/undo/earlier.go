@@ -1,6 +1,7 @@
 package undo
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -8,20 +9,22 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
+// A loggedUndo is an undo that has succeeded at an index.
+type loggedUndo struct {
+	command.Undo
+	index uint64
+}
+
 // followUndo follows an undo that has run since the mistake. The replay leaves it out, since its values were
 // computed from the real state. So this undo must take back that one's mistake too, and in the same way.
 func (r *Replay) followUndo(s *step, earlier command.Undo) error {
 	index, own := s.real.Index, r.mistake.name
-	if earlier.Fix != 0 && own.Fix != 0 && earlier.Fix != own.Fix {
-		return fmt.Errorf("index %d is an undo with another --fix, and a replay can have only one; %s", index, UseLoad)
-	}
 	// Repeating an undo may change what it keeps, reruns and skips.
 	repeated := slices.Equal(own.Indexes, earlier.Indexes) && includes(earlier.Selections, own.Selections)
-	if !r.covers(earlier) || !repeated && !includes(own.Keep, earlier.Keep) {
-		// Its answers would also apply to this mistake's later calls, which the operator has yet to see.
-		earlier.Rerun = nil
-		earlier.Skip = nil
-		return fmt.Errorf("index %d is an earlier undo, which can't be replayed; add its arguments to this one: %s", index, earlier.Arguments())
+	if !r.covers(earlier) || fixesDiffer(own.Fix, earlier.Fix) || !repeated && !includes(own.Keep, earlier.Keep) {
+		// The replay goes on, because the advice depends on the undos that follow.
+		r.uncovered = append(r.uncovered, loggedUndo{earlier, index})
+		return r.settle(s)
 	}
 	if repeated {
 		r.Undone = true
@@ -30,6 +33,49 @@ func (r *Replay) followUndo(s *step, earlier command.Undo) error {
 		r.contradictions[mistake] = r.checkAnswers(index, earlier)
 	}
 	return r.settle(s)
+}
+
+// checkCovered returns an error with the arguments to add, unless this undo includes all earlier ones.
+//
+// It omits the arguments of an undo that was itself undone, since the operator wants those calls to stay.
+// It also omits --rerun and --skip, which would apply to later calls that the operator has yet to see.
+func (r *Replay) checkCovered() error {
+	if len(r.uncovered) == 0 {
+		return nil
+	}
+	var missing command.Undo
+	for _, earlier := range slices.Backward(r.uncovered) {
+		if slices.Contains(missing.Indexes, earlier.index) {
+			continue
+		}
+		if fixesDiffer(cmp.Or(r.mistake.name.Fix, missing.Fix), earlier.Fix) {
+			return fmt.Errorf("index %d is an undo with another --fix, and a replay can have only one; %s", earlier.index, UseLoad)
+		}
+		missing.Fix = cmp.Or(missing.Fix, earlier.Fix)
+		missing.Indexes = union(earlier.Indexes, missing.Indexes)
+		missing.Imports = union(earlier.Imports, missing.Imports)
+		missing.Selections = union(earlier.Selections, missing.Selections)
+		missing.Keep = union(earlier.Keep, missing.Keep)
+	}
+	first := r.uncovered[0].index
+	if len(r.uncovered) == 1 {
+		return fmt.Errorf("index %d is an earlier undo, which can't be replayed; add its arguments to this one: %s", first, missing.Arguments())
+	}
+	return fmt.Errorf("%d earlier undos, the first at index %d, can't be replayed; add these arguments to this one: %s", len(r.uncovered), first, missing.Arguments())
+}
+
+func fixesDiffer(a, b uint64) bool { return a != 0 && b != 0 && a != b }
+
+// union returns the distinct values of two lists, in their order.
+func union[T comparable](a, b []T) (distinct []T) {
+	found := map[T]bool{}
+	for _, v := range slices.Concat(a, b) {
+		if !found[v] {
+			found[v] = true
+			distinct = append(distinct, v)
+		}
+	}
+	return distinct
 }
 
 // checkContradictions returns an error if this undo reverses the answers of an earlier one.

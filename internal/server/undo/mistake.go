@@ -149,7 +149,8 @@ func checkKind(index uint64, c *command.Command, fix uint64) error {
 	case c.Kind == command.Drop, c.Kind == command.DropAll, c.Kind == command.Load:
 		return fmt.Errorf("index %d is a %s, which can't be undone; %s", index, c.Kind, UseLoad)
 	case c.Kind == command.Tick:
-		return fmt.Errorf("index %d fired a timer or ran a migration step; undo the call or deploy that started it", index)
+		return fmt.Errorf("index %d fired a timer or ran a migration step; undo the call or deploy that made it go wrong; "+
+			"undoing the one that started a periodic job takes back all of its runs, and stops it", index)
 	}
 	return fmt.Errorf("index %d is not a call, a chunk or a deploy, but of the kind %q", index, c.Kind)
 }

@@ -71,7 +71,7 @@ func (r *Replay) Compare() {
 //
 // now is a recent time of the cluster, in milliseconds. The log's own clock stands still while it is idle.
 func (r *Replay) Plan(now int64) (*Plan, error) {
-	if err := cmp.Or(r.checkMethods(), r.checkLeftOut(), r.checkKept(), r.checkContradictions()); err != nil {
+	if err := cmp.Or(r.checkCovered(), r.checkMethods(), r.checkLeftOut(), r.checkKept(), r.checkContradictions()); err != nil {
 		return nil, err
 	}
 	r.Compare()

@@ -49,6 +49,7 @@ type Replay struct {
 	seed       maphash.Seed
 
 	answers        []answer
+	uncovered      []loggedUndo     // the earlier undos whose arguments the request lacks
 	contradictions map[string]error // the verdicts of checkAnswers, by the earlier undo's mistake
 	unknownMethods []string         // those of Request.Rerun and Request.Skip that no script has defined so far
 
