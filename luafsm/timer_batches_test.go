@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/zeebo/xxh3"
 )
 
@@ -106,6 +107,9 @@ func TestTimersChangeInSmallTransactions(t *testing.T) {
 // at the edge of the quota and when a load fails in migrate. The sums were recorded with that release.
 func TestBatchesReplayLikeOneTransaction(t *testing.T) {
 	for version, want := range map[int]string{2: "1b1c9f46321bc44b", 6: "21a034189bb7c4fd", 7: "edf380f212b531a0", 8: "eb3c77588ec61f87"} {
+		if version < 8 && effort.Quick() {
+			continue
+		}
 		var log strings.Builder
 		for seed := range uint64(12) {
 			crowdRun(rigAt(t, version), rand.New(rand.NewPCG(seed, uint64(version))), &log)

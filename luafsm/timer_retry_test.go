@@ -70,3 +70,18 @@ func TestPagesOfARetryAreBoundedInBytes(t *testing.T) {
 	r.fireAll()
 	r.expect("pages", r.resolveAll(command.RetryTimers), "[9 3]")
 }
+
+// BenchmarkRetryAll compares pages in the order of deadlines with those of version 8, which need no scan.
+func BenchmarkRetryAll(b *testing.B) {
+	for _, version := range []int{8, MachineVersion} {
+		b.Run(fmt.Sprint("version ", version), func(b *testing.B) {
+			r := rigAt(b, version)
+			r.mustDeploy("billing.lua", billingScript)
+			r.set(settingQuota, 1e9)
+			r.fail("billing", 50_000)
+			for b.Loop() {
+				r.resolveAll(command.RetryTimers)
+			}
+		})
+	}
+}

@@ -236,12 +236,23 @@ func TestMemory(t *testing.T) {
 	var s *memoryStress
 	var selected []func()
 	var skipped []string
-	phase := func(name string, run func()) {
+	add := func(name string, run func()) {
 		if regexp.MustCompile(*memoryPhases).MatchString(name) {
-			selected = append(selected, func() { s.runPhase(name, run) })
+			selected = append(selected, run)
 		} else {
 			skipped = append(skipped, name)
 		}
+	}
+	// These two have a node of their own, and run before the cluster starts.
+	add("all_failed", func() { runTimerPhase(t, (*timerStress).withFailedTimers) })
+	add("all_pending", func() { runTimerPhase(t, (*timerStress).withPendingTimers) })
+	phase := func(name string, run func()) {
+		add(name, func() {
+			if s == nil {
+				s = newMemoryStress(t)
+			}
+			s.runPhase(name, run)
+		})
 	}
 	for _, name := range slices.Sorted(maps.Keys(holderLoads)) {
 		phase(name, func() {
@@ -309,7 +320,6 @@ func TestMemory(t *testing.T) {
 	if len(selected) == 0 {
 		t.Fatalf("PHASES=%s matches none of: %s", *memoryPhases, strings.Join(skipped, " "))
 	}
-	s = newMemoryStress(t)
 	for _, run := range selected {
 		if !t.Failed() {
 			run()
@@ -478,16 +488,13 @@ func (s *memoryStress) countRows() (rows int64) {
 func newMemoryStress(t *testing.T) *memoryStress {
 	s := &memoryStress{cluster: newCluster(t, 3), limits: map[string]int64{}}
 	s.ctx, s.cancel = context.WithCancelCause(t.Context())
-	limited := filepath.Join(s.dir, "limited")
-	if err := os.WriteFile(limited, fmt.Appendf(nil, "#!/bin/sh\nulimit -d %d\nunset GOGC GOMEMLIMIT\nexec %q \"$@\"\n", memoryCap>>10, binary), 0o755); err != nil {
-		t.Fatal(err)
-	}
+	limited := s.limitedBinary(memoryCap)
 	for _, p := range s.nodes {
 		p.Binary = limited
 		s.supervise(p)
 	}
 	s.startAll()
-	s.await("the quota", func() bool { st := s.status(); return st != nil && st.State != nil && st.State.Quota == memoryCap/4 })
+	s.awaitQuota(memoryCap / 4)
 	s.cl = s.dial(s.ctx)
 	t.Cleanup(func() { s.cl.Close() })
 	if _, _, err := s.cl.Deploy(s.ctx, []client.Script{{Name: "hog.lua", Source: hogScript}}); err != nil {
@@ -501,6 +508,22 @@ func newMemoryStress(t *testing.T) *memoryStress {
 		s.limits[h.Name] = h.Limit
 	}
 	return s
+}
+
+// limitedBinary returns the path of a script that runs syncsh with the given bytes of memory.
+func (s *memoryStress) limitedBinary(bytes int) string {
+	limited := filepath.Join(s.dir, "limited")
+	if err := os.WriteFile(limited, fmt.Appendf(nil, "#!/bin/sh\nulimit -d %d\nunset GOGC GOMEMLIMIT\nexec %q \"$@\"\n", bytes>>10, binary), 0o755); err != nil {
+		s.t.Fatal(err)
+	}
+	return limited
+}
+
+func (s *memoryStress) awaitQuota(bytes int64) {
+	s.await("the quota", func() bool {
+		st := s.status()
+		return st != nil && st.State != nil && st.State.Quota == bytes
+	})
 }
 
 // runPhase runs one phase of the test. It calls applyLoad while a client keeps incrementing a
