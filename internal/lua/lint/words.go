@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/yuin/gopher-lua/ast"
-	luaparse "github.com/yuin/gopher-lua/parse"
 
 	"github.com/syncsh/syncsh/internal/command"
 )
@@ -48,7 +47,7 @@ func WordsOf(source string) (Words, error) {
 
 // statements parses any Lua file, without the limits of a deployed script.
 func statements(source string) ([]ast.Stmt, error) {
-	return luaparse.Parse(strings.NewReader(PlainSource(source)), "script")
+	return Parse(PlainSource(source), "script")
 }
 
 // PlainSource strips a script's byte order mark and comments out its #! line.
