@@ -29,6 +29,7 @@ type tally struct {
 	latest   sample                // of the compared calls, if Migrates is set
 	earlier  earlier
 	outdated outdatedCounter
+	debut    debut
 }
 
 // newTally returns a tally for the calls that m is about to replay. final is the setup after them.

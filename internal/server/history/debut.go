@@ -1,0 +1,42 @@
+package history
+
+import (
+	"slices"
+
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/raft"
+)
+
+// A debut is the first deploy of any of the rehearsed scripts. A replay that ran their init earlier
+// would record other times, and run a periodic job more often than the cluster did.
+type debut struct {
+	after raft.Index // the index before the deploy's entry
+	clock int64      // of that entry; 0 if the rehearsed period has no debut
+}
+
+// findDebut searches the period of a rehearsal that has not begun to replay it.
+func (p *Past) findDebut(t *tally, scripts []command.Script) (d debut) {
+	m := t.machine
+	if len(replacedBy(m.Setup().Scripts(), scripts)) > 0 {
+		return debut{}
+	}
+	deploysOne := func(c *command.Command) bool { return c.Kind.Deploys() && len(replacedBy(c.Scripts, scripts)) > 0 }
+	p.files.Entries(m.Index(), func(e raft.Entry, _ bool) error { // the replay reports any error
+		switch {
+		case e.Index > raft.Index(t.To):
+			return errEnough
+		case e.Index > m.Index() && hasCommand(e, deploysOne):
+			d = debut{after: e.First() - 1, clock: clockOf(e)}
+			return errEnough
+		}
+		return nil
+	})
+	return d
+}
+
+// atDebut reports whether the next entry is the debut. It doesn't count if an object that migrates
+// exists already, as when its script was renamed.
+func (t *tally) atDebut(final *migrated) bool {
+	m := t.machine
+	return t.debut.clock != 0 && m.Index() == t.debut.after && final != nil && !slices.ContainsFunc(final.objects, m.Has)
+}
