@@ -88,7 +88,7 @@ func (f *forecast) disables(o command.Object) bool {
 
 // conflict returns what a script would do to the cluster's objects other than add some, or "".
 func (f *forecast) conflict(script string) string {
-	var lacking, colliding []string
+	var lacking, colliding, converted []string
 	for _, o := range f.cluster.Objects {
 		declared, listed := f.after.in(o.Name, script)
 		staysElsewhere := o.Script != script && len(f.after[o.Name]) > 1
@@ -96,8 +96,10 @@ func (f *forecast) conflict(script string) string {
 		case o.Script == "": // it has no methods to lose, as after a rollback
 		case o.Script == script && f.disables(o):
 			lacking = append(lacking, o.Name)
-		case listed && (declared.Prototype != o.Prototype || f.isCreated(o) || staysElsewhere):
+		case listed && (f.isCreated(o) || staysElsewhere):
 			colliding = append(colliding, o.Name)
+		case listed && declared.Prototype != o.Prototype:
+			converted = append(converted, o.Name)
 		}
 	}
 	switch {
@@ -105,6 +107,8 @@ func (f *forecast) conflict(script string) string {
 		return "it lacks " + someOf(lacking) + ", which the deployed file has"
 	case len(colliding) > 0:
 		return "the cluster has " + someOf(colliding) + " from elsewhere"
+	case len(converted) > 0:
+		return "it changes the prototype of " + someOf(converted)
 	}
 	return ""
 }
