@@ -16,6 +16,9 @@ func TestScanListWithGaps(t *testing.T) {
 	if _, err := EncodeArgs(prices); err != nil {
 		t.Errorf("the list can't be sent back: %v", err)
 	}
+	if err := Scan([]any{map[any]any{int64(2): 2.5}}, new([]float64)); err == nil {
+		t.Error("a gap became a zero")
+	}
 
 	half := map[any]any{int64(gapsMax/2 + 2): true}
 	for _, test := range []struct {

@@ -11,6 +11,7 @@ import (
 
 // A list whose items are optional, such as (number?)[], arrives as a map if it has a gap. This file
 // widens the types of results accordingly. A parameter keeps its type, because a list is always accepted.
+// Go needs no wider type, because client.Scan returns an error for a gap that a slice can't represent.
 
 // typesWithGaps returns the classes and aliases, of which it widens those that the objects' results use.
 func typesWithGaps(objects []command.Object, signatures *signature.Signatures) signature.Types {

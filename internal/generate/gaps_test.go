@@ -31,18 +31,19 @@ func describeMenu(t *testing.T, result string) ([]command.Object, *signature.Sig
 }
 
 // The type of a result admits a list with gaps, wherever it has optional items. Parameters keep their types.
+// So does everything in Go, where existing callers must still compile.
 func TestTypesOfListsWithGaps(t *testing.T) {
 	const (
 		py = "list[float | None] | dict[int, float | None]"
 		ts = "Array<number | null> | Map<number, number | null>"
 	)
 	for _, test := range []struct{ result, py, ts, golang string }{
-		{"(number?)[]", "-> " + py + ":", "Promise<" + ts + ">", "(value []*float64,"},
-		{"Prices", "-> " + py + ":", "Promise<" + ts + ">", "(value []*float64,"},
-		{"table<string, Price[]>", "dict[str, " + py + "]", "Record<string, " + ts + ">", "map[string][]*float64"},
-		{"(Prices?)[]", "dict[int, " + py, "Map<number, " + ts, "(value [][]*float64,"},
-		{"Bill[]", `"lines": "list[str | None] | dict[int, `, "lines: Array<string | null> | Map<", "Lines []*string"},
-		{"[number?, number]", "-> " + py + ":", "Promise<" + ts + ">", "(value []*float64,"},
+		{"(number?)[]", "-> " + py + ":", "Promise<" + ts + ">", "(value []float64,"},
+		{"Prices", "-> " + py + ":", "Promise<" + ts + ">", "(value []float64,"},
+		{"table<string, Price[]>", "dict[str, " + py + "]", "Record<string, " + ts + ">", "map[string][]float64"},
+		{"(Prices?)[]", "dict[int, " + py, "Map<number, " + ts, "(value [][]float64,"},
+		{"Bill[]", `"lines": "list[str | None] | dict[int, `, "lines: Array<string | null> | Map<", "Lines []string"},
+		{"[number?, number]", "-> " + py + ":", "Promise<" + ts + ">", "(value []float64,"},
 		{"[number, number?]", "-> list[float | None]:", "Promise<Array<number | null>>", "(value []float64,"},
 		{"number[]?", "-> list[float] | None:", "Promise<Array<number> | null>", "(value []float64,"},
 	} {

@@ -28,7 +28,7 @@ func GoWarnings(objects []command.Object, signatures *signature.Signatures) []st
 }
 
 func writeGo(objects []command.Object, signatures *signature.Signatures) *goFile {
-	g := &goFile{client: client{types: typesWithGaps(objects, signatures), origins: signatures.Origins, taken: map[string]bool{}, records: map[string]string{}}}
+	g := &goFile{client: client{types: signatures.Types, origins: signatures.Origins, taken: map[string]bool{}, records: map[string]string{}}}
 	classes := make([]string, len(objects))
 	for i, o := range objects {
 		classes[i] = g.class(o.Name)
@@ -273,7 +273,7 @@ func gainedLastParam(m command.Method) bool {
 }
 
 func (g *goFile) signatureOf(m command.Method, s signature.Signature) goSignature {
-	returns := fieldsWithGaps(s.Returns, g.types)
+	returns := s.Returns
 	if rest := slices.Index(fieldNames(returns), "..."); rest >= 0 {
 		returns = returns[:rest+1]
 	}
@@ -375,14 +375,6 @@ func (g *goFile) typeOf(t signature.Type) string {
 		}
 		defer g.leaveAlias()
 		t = g.types.Resolve(t)
-	}
-	if isTableWithGaps(t) { // client.Scan leaves nil in the gaps
-		list := t.Of[0]
-		item := g.typeOf(list.Of[0])
-		if goNilable(item) {
-			return "[]" + item
-		}
-		return "[]*" + item
 	}
 	switch t.Kind {
 	case signature.Boolean:
