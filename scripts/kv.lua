@@ -289,7 +289,7 @@ end
 
 --- Returns up to `limit` (default 1000) entries whose keys are strings that start with
 --- `prefix`, after the key `after`, in order, as a list of {key, value}. As a live query, it
---- watches the prefix.
+--- watches that page of the prefix.
 ---@param prefix string
 ---@param limit? integer
 ---@param after? string
