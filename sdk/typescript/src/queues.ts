@@ -353,9 +353,14 @@ async function processJob<T>(
           "the job may be delivered again",
       );
     };
-    return (settled ??= cluster
-      ._call("write", [object, method, receipt, ...args], 1, seconds * 1000, lease.check())
-      .then(responded, failed));
+    const send = () => cluster._call("write", [object, method, receipt, ...args], 1, seconds * 1000, lease.check());
+    // An outage may outlast the session. A receipt works only once, so the call is safe to repeat in a new one.
+    const repeat = async (e: unknown) => {
+      const expired = e instanceof SyncshError && e.code === "session";
+      if (expired && (await send())) return true;
+      throw e; // the first call may have used the receipt
+    };
+    return (settled ??= send().catch(repeat).then(responded, failed));
   };
   const fail = async (given?: number) => {
     const after = given === undefined ? delay : given;
