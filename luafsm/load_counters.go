@@ -97,9 +97,10 @@ func (m *Machine) noteLoadedCounters(load *state.Table) {
 
 // noteLostCounters notes the counters of an object that is about to go.
 func (m *Machine) noteLostCounters(o *object) {
-	if m.Version() >= command.Load.Since() { // an older member would reject the skip
-		m.lost.highest = max(m.lost.highest, m.highestCounter(o))
+	if m.current.dry || m.Version() < command.Load.Since() { // an older member would reject the skip
+		return
 	}
+	m.lost.highest = max(m.lost.highest, m.highestCounter(o))
 }
 
 // counterLead returns how far the highest counter of any built-in object is ahead of the log.
