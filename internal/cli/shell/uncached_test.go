@@ -1,0 +1,3 @@
+package shell
+
+import _ "github.com/syncsh/syncsh/internal/test/uncached" // a benchmark starts processes
