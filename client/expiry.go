@@ -36,8 +36,7 @@ func (c *Client) learnSessionTTL() {
 			}
 		}
 	}
-	// A stale read would make the node keep versions for further ones, which slows its writes.
-	c.start(c.cur, request{op: wire.OpQuery, mode: Linearizable, payload: command.AppendSettings(nil), done: done}, c.cfg.Timeout)
+	c.start(c.cur, request{op: wire.OpQuery, mode: Stale, payload: command.AppendSettings(nil), done: done}, c.cfg.Timeout)
 }
 
 // noteSuccess records that a call has run, and so has renewed its session.
