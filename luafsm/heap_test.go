@@ -2,6 +2,7 @@ package luafsm
 
 import (
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
@@ -84,8 +85,7 @@ local function keep(t, n) for k in pairs(t) do n = n - 1 if n < 0 then t[k] = ni
 function T:init() self.all = {} end
 function T.replicated:fill(from, to) local all = self.all for i = from, to do `+c.fill+` end end
 function T.replicated:change(from, to) local all = self.all for i = from, to do `+c.change+` end end`)
-		empty := restored(t, r.m)
-		overhead, step := heapFreedByClearing(&empty), max(c.n/100, 1)
+		overhead, step := heapOfCopy(t, r.m), max(c.n/100, 1)
 		for _, method := range []string{"fill", "change"} {
 			for from := 1; from <= c.n; from += step {
 				if res := r.call("t", method, from, from+step-1); res.Code != command.CodeOK {
@@ -111,6 +111,17 @@ func evictShapes() {
 	for range 15_000 {
 		sure(store.NewTable(0, 1).Set(lua.LNumber(rand.Float64()), lua.LTrue))
 	}
+}
+
+// heapOfCopy returns the memory that a restored copy of m uses. It takes the least of three
+// measurements, since one may include what an earlier test has left to be freed.
+func heapOfCopy(t *testing.T, m *Machine) int {
+	var sizes []int
+	for range 3 {
+		again := restored(t, m)
+		sizes = append(sizes, heapFreedByClearing(&again))
+	}
+	return slices.Min(sizes)
 }
 
 // heapFreedByClearing sets *m to nil, and returns the number of heap bytes that are freed as a

@@ -97,6 +97,9 @@ func TestLibraryFromAnotherObject(t *testing.T) {
 				way string
 			}{{newRig(t), "tail"}, {newRig(t), "pcall"}, {newRig(t), "callback"}, {newRigV1(t), "tail"}} {
 				for i, got := range runRelayed(t, c.r, s, lines, c.way, called) {
+					if c.r.m.Version() == 1 && strings.Contains(got, "kv:range: requires machine version 2") {
+						continue // that version has no table.range
+					}
 					if got != want[i] {
 						t.Fatalf("%s at version %d:\n got %s\nwant %s", c.way, c.r.m.limits.version, got, want[i])
 					}

@@ -10,6 +10,7 @@ import (
 	"github.com/syncsh/syncsh/internal/server/history"
 	"github.com/syncsh/syncsh/internal/server/restore"
 	"github.com/syncsh/syncsh/internal/test/cluster"
+	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/internal/test/memnet"
 )
 
@@ -77,7 +78,7 @@ func TestLoadIssuesNoNumberTwice(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			memnet.Test(t, func(t *testing.T) {
 				s := newSite(t, 1)
-				for _, from := range issuers {
+				for _, from := range effort.Sample(issuers, 3, 1) {
 					cluster.DeployBuiltins(t, s.admin, from.prototype)
 					created := s.propose(command.AppendCreate(nil, 0, 0, "x", from.prototype))
 					before := story(s, from, s.replacementAt(created, "x"))

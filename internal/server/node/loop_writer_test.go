@@ -162,12 +162,12 @@ func TestStalledDiskEndsLeadership(t *testing.T) {
 		leader.disk.delay.Store(0)
 		var reads sync.WaitGroup
 		defer reads.Wait()
-		for range 60 {
+		for range 160 { // long enough for a split vote
 			reads.Go(func() { leader.client.Query(t.Context(), "counter", "get") })
 			time.Sleep(50 * time.Millisecond)
 		}
 		if !nodes[1].leads.Load() && !nodes[2].leads.Load() {
-			t.Error("no other node leads after 3 s")
+			t.Error("no other node leads after 8 s")
 		}
 		nodes[1].inc(t)
 		time.Sleep(stall)
