@@ -40,7 +40,7 @@ end)
 
 test("set clears a ttl, swap keeps it and put replaces it", function(t)
   for _, key in ipairs({"set", "swap", "put"}) do kv:put(key, 1, 100) end
-  t:equal(kv:set("set", ("a"):gsub("a", "b")), 1)
+  t:equal(kv:set("set", "b"), 1)
   t:truthy(kv:swap("swap", 1, 2))
   t:equal(kv:put("put", 3, 1000), 1)
   t:sleep(110)
