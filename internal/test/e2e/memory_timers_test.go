@@ -121,10 +121,11 @@ func (s *timerStress) plan(seconds, thousands int) error {
 	return nil
 }
 
-// undo undoes all calls that have set timers, which takes more than the default budget.
+// undo undoes all calls that have set timers, which takes more than the default budget. A further call
+// that failed at the quota stays without effect.
 func (s *timerStress) undo() {
 	s.syncsh("settings", "deploy_instructions", "1000000000")
-	s.syncsh(append([]string{"undo", "--data", s.node.data, "--yes"}, s.planned...)...)
+	s.syncsh(append([]string{"undo", "--data", s.node.data, "--yes", "--skip", "orders:plan"}, s.planned...)...)
 	s.expect("an undo", 0, 0)
 }
 
