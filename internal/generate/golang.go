@@ -267,9 +267,15 @@ type goSignature struct {
 }
 
 // gainedLastParam reports whether m is a built-in method that was released without its last parameter.
-// That parameter is variadic, so that calls compile with and without it.
-func gainedLastParam(m command.Method) bool {
-	return m.Name == "allow" && slices.Equal(m.Params, []string{"name", "key", "n", "patience"})
+// That parameter, of the type typ, is variadic, so that calls compile with and without it.
+func gainedLastParam(m command.Method, typ string) bool {
+	switch m.Name {
+	case "allow":
+		return typ == "*time.Duration" && slices.Equal(m.Params, []string{"name", "key", "n", "patience"})
+	case "expire":
+		return typ == "*bool" && slices.Equal(m.Params, []string{"service", "id", "token", "confirmed"})
+	}
+	return false
 }
 
 func (g *goFile) signatureOf(m command.Method, s signature.Signature) goSignature {
@@ -297,9 +303,12 @@ func (g *goFile) signatureOf(m command.Method, s signature.Signature) goSignatur
 			continue
 		}
 		typ := g.fieldType(f)
-		if i == len(s.Params)-1 && typ == "*time.Duration" && gainedLastParam(m) {
+		if i == len(s.Params)-1 && gainedLastParam(m, typ) {
 			params = append(params, names[i]+" ..."+typ)
-			more = "syncshEachSeconds(" + names[i] + ")"
+			more = names[i]
+			if typ == "*time.Duration" {
+				more = "syncshEachSeconds(" + more + ")"
+			}
 			continue
 		}
 		params, args = append(params, names[i]+" "+typ), append(args, g.argument(names[i], typ, f))
