@@ -208,7 +208,7 @@ func TestPythonStreams(t *testing.T) {
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), wiretest.Patience)
 			defer cancel()
-			cmd := exec.CommandContext(ctx, "python3", "-B", "-c", pyHead+c.program+pyFoot)
+			cmd := exec.CommandContext(ctx, "python3", "-c", pyHead+c.program+pyFoot)
 			cmd.Dir, cmd.Env = dir, append(os.Environ(), "SYNCSH_CONNECT="+strings.Join(addrs, ","))
 			if out, err := cmd.CombinedOutput(); err != nil || strings.TrimSpace(string(out)) != c.want {
 				t.Errorf("%v; it prints\n%swant\n%s", err, out, c.want)

@@ -60,10 +60,17 @@ func Find(t *testing.T) string {
 	return ""
 }
 
+// leanFlags keep the browser from preparing what no test uses, such as its address bar, which takes
+// most of the time to open a window. Chromium ignores features that it doesn't know.
+var leanFlags = []string{
+	"--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup,WebUIOmniboxFullPopup,PreloadTopChromeWebUI,InitialWebUI,WebUIReloadButton,SpareRendererForSitePerProcess",
+	"--disable-software-rasterizer", "--disable-component-update", "--disable-component-extensions-with-background-pages",
+}
+
 // Start starts a browser with additional command-line flags.
 func Start(t *testing.T, flags ...string) *Browser {
 	t.Helper()
-	cmd := exec.Command(Find(t), slices.Concat(flags, []string{
+	cmd := exec.Command(Find(t), slices.Concat(flags, leanFlags, []string{
 		"--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage", "--no-first-run", "--disable-background-networking",
 		"--disable-extensions", "--remote-debugging-pipe", "--user-data-dir=" + t.TempDir(), "about:blank",
 	})...)

@@ -32,7 +32,7 @@ func (c *cluster) startProgram(dir string, command []string, env ...string) *pro
 	cmd := exec.Command(command[0], command[1:]...)
 	cmd.Dir, cmd.Stderr = dir, c.t.Output()
 	cmd.WaitDelay = time.Second // a child of the program may keep its standard error open
-	cmd.Env = append(os.Environ(), append(env, "PYTHONDONTWRITEBYTECODE=1")...)
+	cmd.Env = append(os.Environ(), env...)
 	in, err := cmd.StdinPipe()
 	if err != nil {
 		c.t.Fatal(err)

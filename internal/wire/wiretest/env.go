@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 )
@@ -22,13 +23,20 @@ func patienceFrom(text string) time.Duration {
 	return d
 }
 
+// runtimeVariables would change how the programs under test run.
+var runtimeVariables = []string{
+	"GOGC", "GOMEMLIMIT", // set by "make test"
+	"NODE_EXTRA_CA_CERTS",     // Node.js would parse the host's certificates at every start
+	"PYTHONDONTWRITEBYTECODE", // Python would compile the client at every start
+}
+
 // ForgetEnv unsets the SYNCSH_* environment variables and hides saved logins, so that
 // commands started by a test do not connect to the developer's own cluster. It also unsets
-// the garbage collector variables that "make test" sets.
+// the runtimeVariables.
 func ForgetEnv() {
 	os.Setenv("XDG_CONFIG_HOME", "/nonexistent")
 	for _, v := range os.Environ() {
-		if name, _, _ := strings.Cut(v, "="); strings.HasPrefix(name, "SYNCSH_") || name == "GOGC" || name == "GOMEMLIMIT" {
+		if name, _, _ := strings.Cut(v, "="); strings.HasPrefix(name, "SYNCSH_") || slices.Contains(runtimeVariables, name) {
 			os.Unsetenv(name)
 		}
 	}
