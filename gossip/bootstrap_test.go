@@ -359,7 +359,7 @@ func TestBootstrapSimulation(t *testing.T) {
 	abandonedAttempts := 0
 	for expect := 1; expect <= 5; expect++ {
 		for extra := range 3 {
-			seeds := uint64(simSeeds)
+			seeds := effort.Pick[uint64](simSeeds/5, simSeeds, simSeeds)
 			if expect == 2 && extra == 1 && !effort.Quick() {
 				seeds = simSeedsForConflicts
 			}

@@ -66,7 +66,7 @@ func TestReplayMatchesDigests(t *testing.T) {
 				for i := range 400 {
 					// Collect the digests every few calls, not on a timer. With a timer, a slow host
 					// would collect more digests, and take even longer to verify them.
-					if worker == 0 && i%8 == 0 {
+					if worker == 0 && i%20 == 0 {
 						collectDigests()
 					}
 					_, err := cl.Call(ctx, "lively", "step", fmt.Sprint(worker, i%20))

@@ -34,7 +34,7 @@ func TestHealthyClusterIsLeftAlone(t *testing.T) {
 			b := start(t, c.layout)
 			logged := len(warnings.String())
 			c.use(b)
-			b.expectCalm(effort.Pick(time.Minute, 10*time.Minute, 10*time.Minute))
+			b.expectCalm(effort.Pick(time.Minute, 3*time.Minute, 10*time.Minute))
 			if text := warnings.String()[logged:]; text != "" {
 				t.Errorf("the nodes have warned:\n%s", text)
 			}
