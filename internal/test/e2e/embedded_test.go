@@ -23,15 +23,15 @@ func TestEmbeddedFromAnotherModule(t *testing.T) {
 	}
 	run := func(args ...string) string {
 		cmd := exec.Command("go", args...)
-		cmd.Dir, cmd.Env = dir, append(os.Environ(), "CGO_ENABLED=0", "GOGC=400") // saves the compiler time
+		cmd.Dir, cmd.Env = dir, append(os.Environ(), "CGO_ENABLED=0")
 		out, err := cmd.CombinedOutput()
 		if err != nil {
 			t.Fatalf("go %v: %v\n%s", args, err, out)
 		}
 		return string(out)
 	}
-	const module = "github.com/syncsh/syncsh"
-	run("mod", "edit", "-module", "example.com/service", "-require", module+"@v0.0.0", "-replace", module+"="+checkout)
+	run("mod", "edit", "-module", "example.com/service")
+	run("work", "init", ".", checkout) // unlike a replace directive, a workspace reuses the compiled packages
 	run("build", "-buildvcs=false", "-ldflags=-w", "-o", "service", ".")
 	for pkg := range strings.Lines(run("list", "-deps", ".")) {
 		for _, unwanted := range []string{"cobra", "readline", "minio", "aws", "/s3", "/repl\n", "/shell\n"} {

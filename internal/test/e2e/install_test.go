@@ -98,14 +98,15 @@ func TestInstall(t *testing.T) {
 		commandOutput(t, source, nil, "go", "mod", "download")
 		downloads := filepath.Join(commandOutput(t, source, nil, "go", "env", "GOMODCACHE"), "cache/download")
 		binDir := t.TempDir()
+		// A module with a version is compiled anew. This flag and GOGC save the compiler time.
+		const unoptimized = "-gcflags=" + module + "/...=-N -l -dwarf=false"
 		commandOutput(t, t.TempDir(), []string{
-			"GOBIN=" + binDir, "GOMODCACHE=" + t.TempDir(), "GOFLAGS=-modcacherw -trimpath",
-			"GOGC=400", // a module with a version is compiled anew, and this saves the compiler time
+			"GOBIN=" + binDir, "GOMODCACHE=" + t.TempDir(), "GOFLAGS=-modcacherw " + os.Getenv("GOFLAGS"), "GOGC=400",
 			// These settings keep "go install" off the network: syncsh comes from the checkout, and
 			// its dependencies from the module cache.
 			"GOPROXY=file://" + downloads, "GONOPROXY=" + module, "GOSUMDB=off", "GIT_ALLOW_PROTOCOL=file",
 			"GIT_CONFIG_COUNT=1", "GIT_CONFIG_KEY_0=url.file://" + source + ".insteadOf", "GIT_CONFIG_VALUE_0=https://" + module,
-		}, "go", "install", module+"/cmd/syncsh@"+commit)
+		}, "go", "install", unoptimized, module+"/cmd/syncsh@"+commit)
 		if version := commandOutput(t, binDir, nil, "./syncsh", "version"); !versionPattern.MatchString(version) {
 			t.Errorf("no release number in %q", version)
 		}

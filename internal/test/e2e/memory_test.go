@@ -24,6 +24,7 @@ import (
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/internal/test/nodetest"
 	"github.com/syncsh/syncsh/internal/wire"
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
@@ -94,7 +95,7 @@ function H.query:copy(n)
   return #t
 end`
 
-// A memoryStress is a test cluster under memory pressure. The test sends its nodes ten times as
+// A memoryStress is a test cluster under memory pressure. The test sends its nodes up to ten times as
 // much data as their memory limits allow, so they are expected to refuse some requests.
 //
 // A node's memory budget is divided into parts called holders. Each limits the memory used for one
@@ -233,6 +234,9 @@ func TestMemory(t *testing.T) {
 	if *memoryPhases == "" {
 		t.Skip("takes minutes: make memory")
 	}
+	// The loads that take longest are sent in full only before a release.
+	slowLoads := []string{"log", "scripts", "sessions", "users"}
+	slowFactor := effort.Pick[int64](3, 3, overloadFactor)
 	var s *memoryStress
 	var selected []func()
 	var skipped []string
@@ -256,7 +260,11 @@ func TestMemory(t *testing.T) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(holderLoads)) {
 		phase(name, func() {
-			holderLoads[name](s, overloadFactor*s.limits[name])
+			factor := int64(overloadFactor)
+			if slices.Contains(slowLoads, name) {
+				factor = slowFactor
+			}
+			holderLoads[name](s, factor*s.limits[name])
 			s.awaitPressure(name)
 		})
 	}
@@ -276,7 +284,7 @@ func TestMemory(t *testing.T) {
 		s.fragment()
 		restart(usual) // it replays those calls at full speed, and can't refuse any
 	})
-	phase("together", func() { s.overloadAll(overloadFactor) })
+	phase("together", func() { s.overloadAll(slowFactor) })
 	phase("records", func() {
 		s.setQuota(memoryCap / 4 * 17 / 16) // lost discounts can take the state this far beyond the default
 		s.fillWithRecords()
