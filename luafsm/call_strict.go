@@ -8,6 +8,7 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/lualib"
 	"github.com/syncsh/syncsh/internal/lua/signature"
+	"github.com/syncsh/syncsh/internal/stable"
 	"github.com/syncsh/syncsh/luafsm/state"
 	lua "github.com/yuin/gopher-lua"
 )
@@ -267,7 +268,7 @@ func pathStep(key lua.LValue) string {
 		if state.IsName(name) {
 			return "." + name
 		}
-		return fmt.Sprintf("[%+q]", name) // ASCII only: the printable set varies between Go versions
+		return "[" + stable.QuoteASCII(name) + "]"
 	case lua.LNumber:
 		return "[" + lualib.FormatNumber(float64(key)) + "]"
 	}

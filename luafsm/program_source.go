@@ -7,6 +7,7 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/luacode"
 	"github.com/syncsh/syncsh/internal/lua/lualib"
+	"github.com/syncsh/syncsh/internal/stable"
 	"github.com/yuin/gopher-lua/ast"
 	"github.com/yuin/gopher-lua/parse"
 )
@@ -281,7 +282,7 @@ func (s *Source) readDocs() {
 	var block []string
 	bytes := 0
 	for i, line := range strings.Split(s.text, "\n") {
-		text, ok := strings.CutPrefix(strings.TrimSpace(line), "---")
+		text, ok := strings.CutPrefix(stable.TrimSpace(line), "---")
 		if ok && !code[i+1] {
 			if bytes += len(text); bytes <= docBytesMax {
 				block = append(block, strings.TrimPrefix(text, " "))

@@ -3,6 +3,8 @@ package raft
 import (
 	"fmt"
 	"strings"
+
+	"github.com/syncsh/syncsh/internal/stable"
 )
 
 // Each message kind uses these fields in addition to Kind, From, To, Term and After:
@@ -117,7 +119,7 @@ func (e Entry) String() string {
 		if len(e.Data) > 24 {
 			return fmt.Sprintf("%s %d bytes", s, len(e.Data))
 		}
-		return fmt.Sprintf("%s %q", s, e.Data)
+		return s + " " + stable.Quote(e.Data)
 	case EntryConfig:
 		c, err := DecodeConfiguration(e.Data)
 		if err != nil {

@@ -1,6 +1,11 @@
 package diag
 
-import "slices"
+import (
+	"fmt"
+	"slices"
+
+	"github.com/syncsh/syncsh/internal/stable"
+)
 
 // A Policy is what a user asked for with --ignore and --strict.
 type Policy struct {
@@ -32,7 +37,7 @@ func (p Policy) Unknown() (list []Diagnostic) {
 func unknownCode(code Code) (d Diagnostic, unknown bool) {
 	switch level := code.Level(); {
 	case level == "":
-		return New(UnknownCode, "there is no diagnostic %.64q to ignore", code), true
+		return New(UnknownCode, "there is no diagnostic %s to ignore", stable.Quote(fmt.Sprintf("%.64s", code))), true
 	case code == InvalidScript:
 		return New(UnknownCode, "%s can be ignored only by a comment in the script", code), true
 	case level == Error:

@@ -4,9 +4,9 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"unicode"
 
 	"github.com/syncsh/syncsh/internal/lua/luatoken"
+	"github.com/syncsh/syncsh/internal/stable"
 )
 
 // A comment is a "-- syncsh: ignore" in a Lua source.
@@ -50,8 +50,8 @@ func readComments(source string) (found comments) {
 		}
 		line, counted = line+strings.Count(source[counted:start], "\n"), start
 		before := source[strings.LastIndexByte(source[:start], '\n')+1 : start]
-		c := comment{line: line, col: len(before) + 1, wholeFile: line == firstLine && strings.TrimSpace(before) == ""}
-		for _, code := range strings.FieldsFunc(m[1], func(r rune) bool { return r == ',' || unicode.IsSpace(r) }) {
+		c := comment{line: line, col: len(before) + 1, wholeFile: line == firstLine && stable.TrimSpace(before) == ""}
+		for _, code := range strings.FieldsFunc(m[1], func(r rune) bool { return r == ',' || stable.IsSpace(r) }) {
 			c.codes = append(c.codes, Code(code))
 		}
 		found = append(found, c)

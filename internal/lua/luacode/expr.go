@@ -8,6 +8,7 @@ import (
 	"github.com/yuin/gopher-lua/ast"
 
 	"github.com/syncsh/syncsh/internal/lua/lualib"
+	"github.com/syncsh/syncsh/internal/stable"
 )
 
 // A literal is an expression node for a value supplied by the dialect.
@@ -133,7 +134,7 @@ func (f *function) constantOf(e ast.Expr) lua.LValue {
 	case *ast.NumberExpr:
 		n, ok := lualib.ParseNumber(e.Value)
 		if !ok {
-			f.fail(e.Line(), "malformed number near '%s'", strings.TrimSpace(e.Value))
+			f.fail(e.Line(), "malformed number near '%s'", stable.TrimSpace(e.Value))
 		}
 		if err := lualib.CheckInteger(e.Value); err != nil {
 			f.fail(e.Line(), "%v", err)

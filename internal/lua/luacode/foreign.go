@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/syncsh/syncsh/internal/stable"
 	"github.com/yuin/gopher-lua/ast"
 	"github.com/yuin/gopher-lua/parse"
 )
@@ -108,7 +109,7 @@ func SignHint(source string, line, column int) string {
 			return "; " + f.use
 		}
 	}
-	before := strings.TrimSpace(code[begin:first])
+	before := stable.TrimSpace(code[begin:first])
 	inTable := strings.Count(code[:first], "{") > strings.Count(code[:first], "}")
 	if inTable && near(foreignField) {
 		return `; a field of a table is written {name = "ann"}, or {["a b"] = 1}`
@@ -178,7 +179,7 @@ var foreignWords = map[string]string{
 
 // wordHint returns a hint if one of the last two words is another language's keyword.
 func wordHint(lines []string) string {
-	words := strings.Fields(lines[len(lines)-1])
+	words := stable.Fields(lines[len(lines)-1])
 	if len(words) == 0 {
 		return ""
 	}
@@ -186,7 +187,7 @@ func wordHint(lines []string) string {
 	if len(words) > 1 {
 		before = words[len(words)-2]
 	} else if len(lines) > 1 {
-		before = strings.TrimSpace(lines[len(lines)-2]) // for example, "continue" on a line of its own
+		before = stable.TrimSpace(lines[len(lines)-2]) // for example, "continue" on a line of its own
 	}
 	if use := foreignWords[at]; use != "" && (len(words) > 1 || at != "if") { // a Lua statement may begin with "if"
 		return "; " + use

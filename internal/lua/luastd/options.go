@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/syncsh/syncsh/internal/stable"
 )
 
 // A Usage lists the options of a built-in function that ignores wrong ones. Client code gets a warning
@@ -50,10 +52,10 @@ func (u Usage) WrongOption(name, typeName string) string {
 		for _, o := range u.Options {
 			names = append(names, o.Name)
 		}
-		return fmt.Sprintf("%s: unknown option %.64q; expected one of: %s", u.Name, name, strings.Join(names, ", "))
+		return fmt.Sprintf("%s: unknown option %s; expected one of: %s", u.Name, stable.Quote(fmt.Sprintf("%.64s", name)), strings.Join(names, ", "))
 	}
 	if want := u.Options[i].Type; want != "" && typeName != "" && typeName != "nil" && typeName != want {
-		return fmt.Sprintf("%s: option %q must be a %s, not %s", u.Name, name, want, WithArticle(typeName))
+		return fmt.Sprintf("%s: option %s must be a %s, not %s", u.Name, stable.Quote(name), want, WithArticle(typeName))
 	}
 	return ""
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/signature"
+	"github.com/syncsh/syncsh/internal/stable"
 )
 
 // Strict reads the annotations of a strict object. It rejects any mistake that would
@@ -21,7 +22,7 @@ type Strict struct {
 }
 
 // tags are the annotations that LuaLS defines. Any other is probably a typo.
-var tags = strings.Fields(`alias as async cast class deprecated diagnostic enum field generic meta module nodiscard
+var tags = stable.Fields(`alias as async cast class deprecated diagnostic enum field generic meta module nodiscard
 	operator overload package param private protected public return see source type vararg version`)
 
 // lineBreaks normalises line endings, so that line numbers match the Lua lexer's.
@@ -149,7 +150,7 @@ func (s *Strict) Detached(script string, methods map[int]bool) error {
 			}
 			continue
 		}
-		code := strings.TrimSpace(line)
+		code := stable.TrimSpace(line)
 		target, _, _ := strings.Cut(code, "=")
 		defines := strings.Contains(target, ".replicated") || strings.Contains(target, ".query")
 		if tag != "" && !methods[i+1] && (code == "" || strings.HasPrefix(code, "--") || defines) {
