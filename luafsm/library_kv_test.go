@@ -158,18 +158,25 @@ func TestKVSizeOfATTL(t *testing.T) {
 	}
 }
 
-// The reference's loop deletes a prefix of several pages, and no other key.
+// The reference's loop deletes a prefix of several pages, and no other key. The values are too large
+// to copy a page of them in one call.
 func TestKVDeletesAPrefix(t *testing.T) {
-	loop := regexp.MustCompile("To delete a prefix, run `(.*)`").FindStringSubmatch(script(t, "kv.lua"))
+	reference := strings.ReplaceAll(script(t, "kv.lua"), "\n--- ", " ")
+	loop := regexp.MustCompile("To delete a prefix, run `([^`]*)`").FindStringSubmatch(reference)
 	if loop == nil {
 		t.Fatal("kv.lua does not say how to delete a prefix")
 	}
-	r := libraryRig(t, "kv", `kv:set("app", 1) kv:set("apple", 1)`, `#kv:range("app/"), `+kvSizes)
-	r.mustExec(`for i = 1, 1500 do kv:put("app/" .. i, {id = i}, 60) end`)
-	r.mustExec(loop[1])
-	r.expect("the page and the sizes after one run", r.read(), "500 502 502 500 500")
-	r.mustExec(loop[1])
-	r.expect("the page and the sizes after two runs", r.read(), "0 2 2 0 0")
+	r := libraryRig(t, "kv", `kv:set("app", 1) kv:set("apple", 1)`, kvSizes)
+	for first := 0; first < 1500; first += 100 {
+		r.mustExec(fmt.Sprintf(`local document = {}
+for i = 1, 30 do document[i] = {id = i} end
+for i = %d, %d do kv:put("app/" .. i, document, 60) end`, first, first+99))
+	}
+	r.set("instructions", 300_000)
+	for _, want := range []struct{ printed, sizes string }{{"1000", "502 502 500 500"}, {"500", "2 2 0 0"}, {"0", "2 2 0 0"}} {
+		r.expect("the result of a run", r.mustExec(loop[1]), want.printed)
+		r.expect("the sizes after it", r.read(), want.sizes)
+	}
 }
 
 // A live range whose values hold more than 4,096 tables runs again after a write to another key.

@@ -1,10 +1,11 @@
 --- A service registry for service discovery. An instance is removed unless it renews
 --- within `ttl` seconds.
 ---
---- An instance that renews at least twice per `ttl` outlasts an outage of any length. Afterwards
---- it gets at least half a ttl to renew, and must do so before the next outage. Give its client a
---- timeout of at most half the ttl, so that it leaves a hung node in time. An instance that has
---- died is removed within a ttl of the recovery.
+--- An instance that renews at least twice per `ttl` outlasts an outage of any length, unless a
+--- node's `--election-timeout` is longer than that ttl. Afterwards it gets at least half a ttl to
+--- renew, and must do so before the next outage. Give its client a timeout of at most half the
+--- ttl, so that it leaves a hung node in time. An instance that has died is removed within a ttl
+--- of the recovery.
 ---
 --- While the cluster is behind with its timers, `down` comes late. Queries still leave a dead
 --- instance out after about two ttls, if one of the ten before it, in the order of services and
@@ -333,12 +334,12 @@ end
 ---@return registry.Instance[] instances
 function Registry.query:find(service, limit, after_id)
   local out, instances = {}, self.services[service] or {}
-  local id, instance = arguments.begin_page("registry:find(service, limit, after_id)", instances, limit, "after_id", after_id)
+  local id, instance, step = arguments.begin_page("registry:find(service, limit, after_id)", instances, limit, "after_id", after_id)
   while id and #out < (limit or 1000) do
     if is_live(instance) then
       out[#out + 1] = {id = id, data = copy(instance.data), token = instance.token}
     end
-    id, instance = next(instances, id)
+    id, instance = step(instances, id)
   end
   return out
 end
@@ -384,12 +385,12 @@ end
 ---@return string[] services
 function Registry.query:names(limit, after_service)
   local out = {}
-  local service, instances = arguments.begin_page("registry:names(limit, after_service)", self.services, limit, "after_service", after_service)
+  local service, instances, step = arguments.begin_page("registry:names(limit, after_service)", self.services, limit, "after_service", after_service)
   while service and #out < (limit or 1000) do
     if any_live(instances) then
       out[#out + 1] = service
     end
-    service, instances = next(self.services, service)
+    service, instances = step(self.services, service)
   end
   return out
 end
