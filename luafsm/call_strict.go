@@ -41,8 +41,8 @@ type argumentError string
 func (e argumentError) Error() string { return string(e) }
 
 // check validates argument i, counted from 0. A missing argument is nil, and an extra nil
-// is allowed. The error is an argumentError or comes from the meter.
-func (c *contract) check(meter lualib.Meter, i int, v lua.LValue) error {
+// is allowed. The error is an argumentError or comes from the budget.
+func (c *contract) check(x *exec, i int, v lua.LValue) error {
 	last := len(c.Params) - 1
 	if i > last && (last < 0 || c.Params[last].Name != "...") {
 		if v == lua.LNil {
@@ -50,7 +50,10 @@ func (c *contract) check(meter lualib.Meter, i int, v lua.LValue) error {
 		}
 		return argumentError(fmt.Sprintf("too many arguments: it takes %s", signature.Signature{Params: c.Params}.Short()))
 	}
-	param, k := &c.Params[min(i, last)], checker{types: c.types, meter: meter}
+	param, k := &c.Params[min(i, last)], checker{types: c.types, meter: x, format: signature.Type.String}
+	if x.limits.has(quirkEscapedLiterals) {
+		k.format = signature.Type.Escaped
+	}
 	fits := k.field(param, v)
 	if k.charge(); k.err != nil || fits {
 		return k.err
@@ -67,10 +70,11 @@ func (c *contract) check(meter lualib.Meter, i int, v lua.LValue) error {
 
 // A checker matches one argument against its type, charging a step for each type tried.
 type checker struct {
-	types signature.Types
-	meter lualib.Meter
-	steps int   // not charged yet
-	err   error // the meter's error; once it is set, nothing matches
+	types  signature.Types
+	meter  lualib.Meter
+	format func(signature.Type) string
+	steps  int   // not charged yet
+	err    error // the meter's error; once it is set, nothing matches
 
 	// The last mismatch:
 	path      string // path from the argument to the value
@@ -101,7 +105,7 @@ func (k *checker) value(t *signature.Type, v lua.LValue) bool {
 		if resolved.Kind == signature.Record || resolved.Kind == signature.Any {
 			resolved = *t
 		}
-		want := resolved.String()
+		want := k.format(resolved)
 		k.steps += len(want) / annotationBytesPerStep
 		k.path, k.want, k.got = "", shown(want), rejected(v)
 	}

@@ -59,7 +59,13 @@ var builtin = map[string]Type{
 func cannotCheck(what string) Type { return Type{Unchecked: "a strict object can't check " + what} }
 
 // String formats the type in annotation syntax.
-func (t Type) String() string {
+func (t Type) String() string { return htmlEscapes.Replace(t.Escaped()) }
+
+// htmlEscapes undoes JSON's escapes for HTML. An escaped backslash can't begin one.
+var htmlEscapes = strings.NewReplacer(`\\`, `\\`, `\u003c`, "<", `\u003e`, ">", `\u0026`, "&")
+
+// Escaped is like String, but shows each literal as its Text, in which <, > and & are escaped.
+func (t Type) Escaped() string {
 	switch t.Kind {
 	case Nil:
 		return "nil"
@@ -75,25 +81,25 @@ func (t Type) String() string {
 		return t.Text
 	case Named:
 		if len(t.Of) > 0 {
-			return t.Text + "<" + joined(t.Of, Type.String) + ">"
+			return t.Text + "<" + joined(t.Of, Type.Escaped) + ">"
 		}
 		return t.Text
 	case List:
 		if k := t.Of[0].Kind; k == Union || k == Function {
-			return "(" + t.Of[0].String() + ")[]"
+			return "(" + t.Of[0].Escaped() + ")[]"
 		}
-		return t.Of[0].String() + "[]"
+		return t.Of[0].Escaped() + "[]"
 	case Map:
 		if t.Of[0].Kind == Any && t.Of[1].Kind == Any {
 			return "table"
 		}
-		return "table<" + t.Of[0].String() + ", " + t.Of[1].String() + ">"
+		return "table<" + t.Of[0].Escaped() + ", " + t.Of[1].Escaped() + ">"
 	case Record:
-		return "{" + joined(t.Fields, func(f Field) string { return f.name() + ": " + f.Type.String() }) + "}"
+		return "{" + joined(t.Fields, func(f Field) string { return f.name() + ": " + f.Type.Escaped() }) + "}"
 	case Union:
 		texts := make([]string, len(t.Of))
 		for i, o := range t.Of {
-			texts[i] = o.String()
+			texts[i] = o.Escaped()
 		}
 		return strings.Join(texts, "|")
 	case Function:
