@@ -68,10 +68,11 @@ best, remove and set of leaderboard.
 
 A call repeats the mistake if it has the sender and arguments of an undone call.
 --rerun METHOD lets such calls take effect, and --skip METHOD leaves them without
-effect. An undo of a single call leaves out its duplicates. Rows that repeat those of
-an undone import run again if their results stay the same. --rerun METHOD also accepts
-calls that would write elsewhere, so ids and positions may change. With both flags,
-duplicates are skipped and the other calls run again. For chunks, METHOD is 'exec'.
+effect. An undo of a single call leaves out its duplicates, and lists their indexes.
+Rows that repeat those of an undone import run again if their results stay the same.
+--rerun METHOD also accepts calls that would write elsewhere, so ids and positions may
+change. With both flags, duplicates are skipped and the other calls run again. For
+chunks, METHOD is 'exec'.
 
 --rerun METHOD never reaches any other call that failed or was declined. --rerun INDEX
 lets one such call take effect, such as a payment that was told "already paid", and

@@ -27,7 +27,7 @@ type wording struct {
 const repairByMethods = "a timer can't be undone by itself: repair OBJECT with its methods"
 
 // No wording advises keeping a whole object. That leaves a part of the mistake in effect, such as the job
-// of a payment whose record is corrected.
+// of a payment whose record is corrected. Only wayOut does, for a value in a kv or the like, which can't be kept alone.
 var wordings = map[undo.Kind]wording{
 	undo.Fails: {
 		what:        "would have failed",
@@ -128,11 +128,35 @@ func (u *run) wayOut(f *undo.Finding) wording {
 	case f.IsTimer() && w.forTimers != "":
 		w.advice = w.forTimers
 		w.addsIndexes = false
+	case f.Kind == undo.OtherValue && u.replay.IsBuiltIn(f.Object):
+		w.advice = "the value is rewritten"
+		if u.replay.DamagesBesides(f.Object) {
+			w.advice += "; if clients rely on it, as on an invoice, " + keepWhole(f.Object)
+		}
 	}
-	if builtIn || u.replay.CounterLowered(f.Method) {
+	switch counters := u.replay.Counters(f.Method); {
+	case builtIn || counters.Lowered || w.counter == "":
 		w.counter = ""
+	case counters.BuiltIn != "" && counters.Own:
+		w.counter += "; " + u.builtInCounterAdvice(counters.BuiltIn)
+	case counters.BuiltIn != "":
+		w.counter = u.builtInCounterAdvice(counters.BuiltIn)
 	}
 	return w
+}
+
+// builtInCounterAdvice says how later calls retain the ids that they have taken from a built-in object.
+// Keeping an object that has all of the damage would be refused.
+func (u *run) builtInCounterAdvice(object string) string {
+	condition := "if they take ids from " + object + ", "
+	if u.replay.DamagesBesides(object) {
+		return condition + keepWhole(object)
+	}
+	return condition + "leave the call that took one out of the undo"
+}
+
+func keepWhole(object string) string {
+	return fmt.Sprintf("--keep %s, which can only be kept whole, with all that the mistake did to it", object)
 }
 
 func (u *run) advice(f *undo.Finding) string {

@@ -34,15 +34,17 @@ type memoryGuard struct {
 	err     error     // once set, it stays
 }
 
-// require returns an error unless there is room for the given bytes.
+// require returns an error unless there is room for the given bytes. It collects the garbage before it
+// refuses, since that may include a whole plan and its trial.
 func (g *memoryGuard) require(bytes int64) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.err != nil || bytes == 0 && time.Since(g.checked) < checkEvery {
 		return g.err
 	}
+	free := measure(g.free, bytes+reserveBytes)
 	g.checked = time.Now()
-	if free := g.free(); free < bytes+reserveBytes {
+	if free < bytes+reserveBytes {
 		g.err = fmt.Errorf("the replay keeps the state with and without the mistake, and needs at least %s of free memory, but there are %s; run it beside a node with more",
 			tty.Size(uint64(bytes+reserveBytes)), tty.Size(uint64(max(free, 0))))
 	}
@@ -61,17 +63,22 @@ func (g *memoryGuard) afford(bytes int64) error {
 		return g.err
 	}
 	bytes = max(bytes, unknownRepairBytes)
-	spare := g.spare()
-	if spare < bytes {
-		debug.FreeOSMemory()
-		spare = g.spare()
-	}
+	spare := measure(g.spare, bytes)
 	g.spared = time.Now()
 	if spare < bytes {
 		g.err = fmt.Errorf("the repair needs at least %s more of free memory, but there are %s; run it beside a node with more",
 			tty.Size(uint64(bytes)), tty.Size(uint64(max(spare, 0))))
 	}
 	return g.err
+}
+
+// measure returns the result of room. If that is less than needed, it collects the garbage and measures again.
+func measure(room func() int64, needed int64) int64 {
+	if bytes := room(); bytes >= needed {
+		return bytes
+	}
+	debug.FreeOSMemory()
+	return room()
 }
 
 // refusal returns the error that the guard has returned, if any.

@@ -54,14 +54,17 @@ func TestGuardCollectsBeforeItRefuses(t *testing.T) {
 		runtime.ReadMemStats(&stats)
 		return stats.NumForcedGC
 	}
-	before := collections()
-	g := memoryGuard{spare: func() int64 { return int64(collections()-before) << 30 }}
-	for range 2 {
-		if err := g.afford(100 << 20); err != nil {
-			t.Error(err)
+	for name, ask := range map[string]func(*memoryGuard, int64) error{"replay": (*memoryGuard).require, "repair": (*memoryGuard).afford} {
+		before := collections()
+		room := func() int64 { return int64(collections()-before) << 30 }
+		g := memoryGuard{free: room, spare: room}
+		for range 2 {
+			if err := ask(&g, 100<<20); err != nil {
+				t.Error(err)
+			}
 		}
-	}
-	if n := collections() - before; n != 1 {
-		t.Errorf("the guard has forced %d collections, expected 1, when memory was short", n)
+		if n := collections() - before; n != 1 {
+			t.Errorf("the guard has forced %d collections, expected 1, when memory for the %s was short", n, name)
+		}
 	}
 }

@@ -1,6 +1,7 @@
 package undo
 
 import (
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -90,6 +91,39 @@ func TestRerunOfOneCall(t *testing.T) {
 				}
 			}
 			s.expectPaid(paid + "w")
+		}},
+		{"is offered for a real payment that looks like a duplicate of the test's", func(s *scene) {
+			o := s.payByMistake("a")
+			payments := s.callEach("store:pay", strings.Repeat("a", undo.IndexesMax+1))
+			report, text := s.preview(o)
+			if !strings.Contains(text, fmt.Sprint("had no effect: ", payments[0], " ")) || !strings.Contains(text, "--rerun INDEX") {
+				s.t.Errorf("the report does not offer the flag for index %d:\n%s", payments[0], text)
+			}
+			encoded, err := json.Marshal(report)
+			s.must(err)
+			if want := `"duplicate_indexes":` + strings.ReplaceAll(fmt.Sprint(payments), " ", ","); !strings.Contains(string(encoded), want) {
+				s.t.Errorf("the JSON is %s, expected %s in it", encoded, want)
+			}
+			o.RerunIndexes = payments[:1]
+			s.mustUndo(o)
+			s.expectPaid("a")
+		}},
+		{"is not offered for a duplicate that would set a timer", func(s *scene) {
+			s.deploy("once.lua", `local Once = object "once"
+function Once.replicated:start() self.timer = self.timer or after(100, "start") end`)
+			o := s.accepting(s.call("once:start"))
+			duplicate := s.call("once:start")
+			if _, text := s.preview(o); !strings.Contains(text, fmt.Sprint("had no effect: ", duplicate)) || strings.Contains(text, "--rerun") {
+				s.t.Errorf("expected the index %d, and no --rerun:\n%s", duplicate, text)
+			}
+		}},
+		{"is left out of the arguments that take its undo back", func(s *scene) {
+			o := s.payByMistake("a")
+			real := s.callAs("customer", "store:pay", "a")
+			first := s.mustUndo(o).Index
+			s.mustUndo(s.adding(o, fmt.Sprint("--rerun ", real)))
+			s.mustUndo(s.adding(s.accepting(), s.advised(s.accepting(first), "these arguments instead: ")))
+			s.expectPaid("a")
 		}},
 		{"reaches no other call, and neither does the method", func(s *scene) {
 			o := s.accepting(s.exec("bank.cents.ann = 0"))

@@ -23,7 +23,8 @@ func (r *Replay) builtIn(object string) builtin.Object {
 	return row
 }
 
-func (r *Replay) isBuiltIn(object string) bool { return r.builtIn(object).Name != "" }
+// IsBuiltIn reports whether an object is built in, and so can only be kept whole.
+func (r *Replay) IsBuiltIn(object string) bool { return r.builtIn(object).Name != "" }
 
 // Reversal says which methods take back a change to an object. It returns "" unless the object is built in and
 // never rewritten.
@@ -35,4 +36,4 @@ func (r *Replay) isSetter(s *step) bool {
 	return slices.Contains(r.builtIn(s.Object).Setters, s.Method)
 }
 
-func (r *Replay) isPop(s *step) bool { return s.Method == "pop" && r.isBuiltIn(s.Object) }
+func (r *Replay) isPop(s *step) bool { return s.Method == "pop" && r.IsBuiltIn(s.Object) }

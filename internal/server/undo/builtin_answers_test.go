@@ -21,7 +21,7 @@ func TestAnswersForBuiltInObjects(t *testing.T) {
 	builtintest.Check(t, *update, func(s builtintest.Sample) string {
 		r := replayOf(s.Machine(t))
 		facts := []string{"own"}
-		if r.isBuiltIn(s.Name) {
+		if r.IsBuiltIn(s.Name) {
 			facts = []string{"built in"}
 		}
 		if !r.builtIn(s.Name).Rewritable() {

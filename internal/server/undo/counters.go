@@ -12,9 +12,22 @@ import (
 // counter, keeping that gives new rows the ids of restored ones. The same holds for a list that it has shortened.
 // Only the advice depends on telling these apart, and never a verdict.
 
-// CounterLowered reports whether the calls of a prototype:method count on from a number, or append to a list,
-// that is smaller because of the mistake.
-func (r *Replay) CounterLowered(method string) bool { return r.lowered[method] }
+// Counters describes the numbers that the calls of a method count on from, and the lists that they append to,
+// as far as the mistake has changed them.
+type Counters struct {
+	Lowered bool   // the counter is smaller because of the mistake
+	Own     bool   // one that is larger belongs to an object of the user's
+	BuiltIn string // a built-in object with one that is larger; no part of it can be kept
+}
+
+// Counters returns what is known about the counters of a prototype:method.
+func (r *Replay) Counters(method string) Counters { return r.counters[method] }
+
+// DamagesBesides reports whether the mistake has affected another object than the named one.
+func (r *Replay) DamagesBesides(object string) bool {
+	_, affected := r.diverged[object]
+	return len(r.diverged) > 1 || len(r.diverged) == 1 && !affected
+}
 
 // noteCounters looks for such a number or list among the real writes of a step, which both machines have run.
 // before has the ideal machine's earlier values at those paths.
@@ -23,6 +36,16 @@ func (r *Replay) CounterLowered(method string) bool { return r.lowered[method] }
 // The length of a list counts as a number that grows by one.
 func (r *Replay) noteCounters(s *step, before []lua.LValue) {
 	lowered, raised := math.Inf(1), math.Inf(1) // the least growth of each kind of number
+	method := r.methodOf(s)
+	found := r.counters[method]
+	noteRaised := func(p path, growth float64) {
+		raised = min(raised, growth)
+		if object := p[0].String(); r.IsBuiltIn(object) {
+			found.BuiltIn = object
+		} else {
+			found.Own = true
+		}
+	}
 	// The call may have found a table missing, and written a new one.
 	var replaced pathSet
 	for i, p := range s.real.Writes {
@@ -33,7 +56,7 @@ func (r *Replay) noteCounters(s *step, before []lua.LValue) {
 		case real < ideal:
 			lowered = min(lowered, 1)
 		case real > ideal:
-			raised = min(raised, 1)
+			noteRaised(p, 1)
 		}
 		old, _ := before[i].(lua.LNumber)
 		ideal, isNumber := valueAt(r.ideal, p).(lua.LNumber)
@@ -44,7 +67,7 @@ func (r *Replay) noteCounters(s *step, before []lua.LValue) {
 		case isNumber && real < ideal:
 			lowered = min(lowered, float64(ideal-old))
 		case isNumber && real > ideal:
-			raised = min(raised, float64(ideal-old))
+			noteRaised(p, float64(ideal-old))
 		}
 	}
 	for _, p := range s.ideal.Writes {
@@ -53,8 +76,9 @@ func (r *Replay) noteCounters(s *step, before []lua.LValue) {
 		}
 	}
 	if !math.IsInf(lowered, 1) && lowered <= raised {
-		r.lowered[r.methodOf(s)] = true
+		found.Lowered = true
 	}
+	r.counters[method] = found
 }
 
 // lagsAt reports whether the number at p, or the list that has an item there, is smaller on the real machine.

@@ -72,7 +72,7 @@ func (r *Replay) checkKept() error {
 		switch {
 		case valueAt(r.real, kept.Path) == lua.LNil:
 			return fmt.Errorf("--keep: %s does not exist", kept.Text)
-		case len(kept.Path) > 1 && r.isBuiltIn(object):
+		case len(kept.Path) > 1 && r.IsBuiltIn(object):
 			return fmt.Errorf("--keep: %s is a built-in object, whose parts must agree, so it can only be kept whole: --keep %[1]s", object)
 		case len(kept.Path) > 1 && r.differs(kept.Path):
 			return fmt.Errorf("--keep: the table that holds %s would not exist without the mistake; keep that table", kept.Text)
