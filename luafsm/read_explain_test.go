@@ -275,3 +275,29 @@ function Demo:init() self.data = {[1] = 1, [true] = 1, colour = 1, cold = {deep 
 }
 
 var _ state.Observer = (*explained)(nil)
+
+// A list whose items shift is reported whole. It may exceed the limit for one value, but the lists together are bounded.
+func TestExplainLongLists(t *testing.T) {
+	r := newRig(t)
+	r.mustDeploy("demo.lua", `
+local Demo = object "demo"
+function Demo:init() self.text = "a" end
+function Demo.replicated:fill(name)
+  self[name] = {}
+  for i = 1, 30 do self[name][i] = tostring(i % 10):rep(1e5) end
+end
+function Demo.replicated:shift()
+  table.remove(self.first, 1)
+  table.remove(self.second, 1)
+  self.text = "b"
+end`)
+	r.call("demo", "fill", "first")
+	r.call("demo", "fill", "second")
+	var got []string
+	for _, c := range r.explain("demo", "shift").Changes {
+		got = append(got, fmt.Sprint(showValues(c.Path), " ", !c.Old.TooLarge, !c.New.TooLarge))
+	}
+	if want := []string{"demo first true true", "demo second false false", "demo text true true"}; !reflect.DeepEqual(got, want) {
+		t.Errorf("the reported values are %q, expected %q", got, want)
+	}
+}

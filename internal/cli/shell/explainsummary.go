@@ -68,7 +68,7 @@ func (x *explanation) changeCounts() []string {
 			counts[c.field] = new(changeCount)
 			fields = append(fields, c.field)
 		}
-		counts[c.field].add(c)
+		counts[c.field].add(c.ChangedPlace)
 	}
 	var lines []string
 	for _, field := range fields[:min(len(fields), examplesMax)] {

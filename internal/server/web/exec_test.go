@@ -29,6 +29,13 @@ func TestExecRoute(t *testing.T) {
 	s.expect(200, `/^{"values":\[5\]`, "GET /v1/call/counter/get", "")
 }
 
+func TestDryRunListsEdits(t *testing.T) {
+	s := newSite(t, node.Config{})
+	s.expect(200, `/^{"values":\[\]`, "POST /v1/exec", `{"source":"counter.list = {'a', 'b', 'c'}"}`)
+	s.expect(200, `/"old":\["a","b","c"\],"new":\["x","a","c"\],"edits":\[{"op":"insert","position":1,"value":"x"},{"op":"remove","position":2,"value":"b"}\]}`,
+		"POST /v1/exec", `{"source":"table.remove(counter.list, 2) table.insert(counter.list, 1, 'x')","dry_run":true}`)
+}
+
 func TestExecThroughGoClient(t *testing.T) {
 	c, ctx := newSecuredSite(t).member, t.Context()
 	_, _, err := c.Deploy(ctx, []client.Script{{Name: "log.lua", Source: `local Log = object "log"

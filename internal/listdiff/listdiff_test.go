@@ -1,0 +1,66 @@
+package listdiff
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/command"
+)
+
+// listOf encodes numbers below 128, each of which is its own encoding.
+func listOf(items []byte) command.Seen {
+	return command.Seen{Value: append(codec.AppendArrayLen(nil, len(items)), items...)}
+}
+
+// The edits turn the old list into the new one, even if items repeat. A single removal or insertion is one edit.
+func TestRandomLists(t *testing.T) {
+	for seed := range uint64(500) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		kinds := 1 + r.IntN(100)
+		before := make([]byte, r.IntN(45))
+		for i := range before {
+			before[i] = byte(r.IntN(kinds))
+		}
+		after := slices.Clone(before)
+		steps := r.IntN(5)
+		for range steps {
+			if at := r.IntN(len(after) + 1); at < len(after) && r.IntN(2) == 0 {
+				after = slices.Delete(after, at, at+1)
+			} else {
+				after = slices.Insert(after, at, byte(r.IntN(kinds)))
+			}
+		}
+		edits, ok := Of(command.Changed{Old: listOf(before), New: listOf(after)})
+		got := slices.Clone(before)
+		for _, e := range slices.Backward(edits.First) {
+			if e.Op == Remove && got[e.Position-1] == e.Value[0] {
+				got = slices.Delete(got, e.Position-1, e.Position)
+			}
+		}
+		for _, e := range edits.First {
+			if e.Op == Insert {
+				got = slices.Insert(got, e.Position-1, e.Value[0])
+			}
+		}
+		if !ok || !slices.Equal(got, after) || steps <= 1 && len(edits.First) != steps {
+			t.Fatalf("seed %d: %d steps have made %v of %v, but the edits %v make %v", seed, steps, after, before, edits.First, got)
+		}
+	}
+}
+
+func TestLimitsOfEdits(t *testing.T) {
+	one := listOf([]byte{1})
+	edits, _ := Of(command.Changed{Old: listOf(make([]byte, editsMax+4)), New: one})
+	if len(edits.First) != editsMax || edits.LeftOut() != 5 {
+		t.Errorf("%d edits are listed and %d left out, expected %d and 5", len(edits.First), edits.LeftOut(), editsMax)
+	}
+	for name, other := range map[string]command.Seen{
+		"nil": {}, "an omitted value": {TooLarge: true}, "a number": {Value: []byte{1}}, "too many items": listOf(make([]byte, comparedItemsMax+1)),
+	} {
+		if _, ok := Of(command.Changed{Old: one, New: other}); ok {
+			t.Errorf("a list was compared with %s", name)
+		}
+	}
+}
