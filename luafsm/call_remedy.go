@@ -1,6 +1,7 @@
 package luafsm
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/syncsh/syncsh/luafsm/state"
@@ -15,6 +16,12 @@ var remedies = []struct{ ending, remedy string }{
 	{errUpvalues.text, "put them into a table"},
 	{errEvents.text, "emit at most 1000, each with more data"},
 	{errTimers.text, "at most 1000000 may be pending: let one timer handle many deadlines"},
+}
+
+// queryRemedies take precedence in a query, whose errors are not replicated.
+var queryRemedies = []struct{ ending, remedy string }{
+	{errCallBytes.text, "read less at once, such as a smaller page, or raise the setting call_bytes"},
+	{state.ErrBytes.Error(), "read less at once, such as a smaller page, or raise the setting message_bytes"},
 }
 
 // Remedies for errInstructions, which depend on what was running.
@@ -34,7 +41,11 @@ func (x *exec) advise(message string) string {
 	if strings.HasSuffix(message, errInstructions.text) {
 		return message + "; " + x.remedy
 	}
-	for _, r := range remedies {
+	candidates := remedies
+	if x.mode == modeQuery {
+		candidates = slices.Concat(queryRemedies, remedies)
+	}
+	for _, r := range candidates {
 		if strings.HasSuffix(message, r.ending) {
 			return message + "; " + r.remedy
 		}
