@@ -14,14 +14,14 @@ import (
 // A Rerun returns the user's command line with more scripts.
 type Rerun func(scripts []string) string
 
-// HintBuiltIns adds a hint to each error about a built-in object that the given scripts use, but don't
+// HintBuiltIns adds a hint to the first error about each built-in object that the given scripts use, but don't
 // include. The hint's command includes all such objects.
 func HintBuiltIns(found []diag.Diagnostic, given []command.Script, rerun Rerun) {
 	var missing []string
 	var hinted []*diag.Diagnostic
 	for i, d := range found {
 		name := missingBuiltIn(luafsm.Finding{File: d.File, Line: d.Line, Col: d.Col, Text: d.Text}, given)
-		if name != "" && d.Code == diag.InvalidScript {
+		if name != "" && d.Code == diag.InvalidScript && !slices.Contains(missing, name) {
 			missing = append(missing, name)
 			hinted = append(hinted, &found[i])
 		}
@@ -44,7 +44,7 @@ func ExplainMissingBuiltIns(err error, given []command.Script, rerun Rerun) {
 		if !position.MatchString(line) {
 			continue
 		}
-		if name := missingBuiltIn(findingsIn(line, given)[0], given); name != "" {
+		if name := missingBuiltIn(findingsIn(line, given)[0], given); name != "" && !slices.Contains(missing, name) {
 			missing = append(missing, name)
 			hinted = append(hinted, i)
 		}
@@ -56,8 +56,7 @@ func ExplainMissingBuiltIns(err error, given []command.Script, rerun Rerun) {
 }
 
 func builtInHint(missing []string, rerun Rerun) string {
-	names := slices.Compact(slices.Sorted(slices.Values(missing)))
-	return "; if you mean the built-in object, include it: " + rerun(names)
+	return "; if you mean the built-in object, include it: " + rerun(slices.Sorted(slices.Values(missing)))
 }
 
 // objectUse matches a name that is used like an object.
