@@ -235,6 +235,7 @@ func (c *column) number(text string) (float64, error) {
 	case c.decimal != ".":
 		text = strings.Replace(text, ",", ".", 1)
 	}
+	written := text
 	whole, fraction, _ := strings.Cut(text, ".")
 	hasFraction := strings.Trim(fraction, "0") != "" // which a large number loses when it is parsed
 	if strings.TrimLeft(whole, "+-") != "" && !hasFraction {
@@ -243,7 +244,7 @@ func (c *column) number(text string) (float64, error) {
 	n, err := strconv.ParseFloat(text, 64)
 	switch {
 	case err != nil || !decimalNumber.MatchString(text):
-		return 0, fmt.Errorf("is not a number; %s", c.numberAdvice(text))
+		return 0, fmt.Errorf("is not a number; %s", c.numberAdvice(written))
 	case lualib.CheckInteger(text) != nil:
 		return 0, tooLarge(c.name)
 	case c.typ != typeInteger, abbreviatesInteger(text, n):

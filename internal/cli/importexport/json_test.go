@@ -32,6 +32,38 @@ func TestJSONArrays(t *testing.T) {
 	checkNotes(t, Options{Key: "a"}, map[string]string{`[{"a":1},{"a":1}]`: "row 2 has the same key as row 1"})
 }
 
+// Valid JSON whose object spans lines is not called invalid, wherever its first line ends.
+func TestObjectThatSpansLines(t *testing.T) {
+	const feature = `{"type":"Feature","geometry":null,"properties":{"id":1}}`
+	const advice = "! line 1: the object continues on the next line, but JSON Lines has one object per line; " +
+		"pass --format json if each object is a row; if the rows are in a field, as in GeoJSON, extract them: jq -c '.features[]'"
+	checkRows(t, []rowsCase{
+		{`{"type":"FeatureCollection","features":[` + "\n" + feature + "\n]}\n", Options{}, advice},
+		{`{"type":"FeatureCollection",` + "\r\n\r\n" + `"features":[` + feature + "]}", Options{}, advice},
+		{"{\n" + `"features":[` + feature + "]}", Options{}, advice},
+		{`{"a":[` + "\n1]}", Options{Format: JSON}, `[{"a":[1]}]`},
+		{feature + "\n", Options{}, `[{"geometry":null,"properties":{"id":1},"type":"Feature"}]`},
+
+		// These were truncated.
+		{`{"a":[` + "\n\n", Options{}, "! line 1: invalid JSON"},
+		{`{"a":"x` + "\n" + `{"a":2}`, Options{}, "! line 1: invalid JSON"},
+		{`{"a":1` + "\n" + `{"a":2}`, Options{}, "! line 1: invalid JSON"},
+		{`{"a":1}` + "\n" + `{"a":` + "\n" + `{"a":3}`, Options{}, `[{"a":1}] ! line 2: invalid JSON`},
+	})
+}
+
+// --decimal is advised only for text that it would turn into a number.
+func TestAdviceForSeparators(t *testing.T) {
+	types := map[string]string{"n": typeNumber}
+	const plain = "is not a number; save numbers with the digits 0-9, and without units or thousands separators"
+	checkRows(t, []rowsCase{
+		{`{"n":"1,000.00"}`, Options{Types: types}, `! line 1: field "n": "1,000.00" ` + plain},
+		{"a;n\nx;1,000.00\n", Options{Types: types, Decimal: "."}, `! line 2: column "n": "1,000.00" ` + plain},
+		{`{"n":"10,50"}`, Options{Types: types}, `! line 1: field "n": "10,50" is not a number; pass --decimal ','`},
+		{`{"n":"10,50"}`, Options{Types: types, Decimal: ","}, `[{"n":10.5}]`},
+	})
+}
+
 // An array that was truncated at any byte never passes for complete.
 func TestTruncatedJSONArray(t *testing.T) {
 	const file = `[{"a":[1]}, {"a":"x"} ]`

@@ -3,6 +3,7 @@ package importexport
 import (
 	"bufio"
 	"bytes"
+	"encoding/json"
 	"errors"
 	"io"
 )
@@ -11,6 +12,7 @@ import (
 func jsonLineRows(file io.Reader, o *Options) Rows {
 	lines, line := bufio.NewScanner(file), 0
 	lines.Buffer(make([]byte, sampleBytes), rowBytesMax)
+	isFirst := true
 	return func() (Row, error) {
 		for lines.Scan() {
 			text := bytes.TrimSpace(bytes.TrimPrefix(lines.Bytes(), []byte(bom))) // concatenated files can have a byte order mark on any line
@@ -18,9 +20,13 @@ func jsonLineRows(file io.Reader, o *Options) Rows {
 				continue
 			}
 			args, err := jsonLineArgs(line, text, o)
+			if err != nil && isFirst && continues(text, lines) { // later, it is a damaged line among whole ones
+				err = errMultiLine
+			}
 			if err != nil {
 				return Row{}, &RowError{line, err}
 			}
+			isFirst = false
 			return Row{line, args}, nil
 		}
 		switch err := lines.Err(); {
@@ -36,12 +42,32 @@ func jsonLineRows(file io.Reader, o *Options) Rows {
 
 const bom = "\ufeff"
 
+var errMultiLine = errors.New("the object continues on the next line, but JSON Lines has one object per line; " +
+	"pass --format json if each object is a row; if the rows are in a field, as in GeoJSON, extract them: jq -c '.features[]'")
+
+// continues reports whether text is an unfinished object, and is still valid with the next line that is not blank.
+// It consumes that line, which overwrites text.
+func continues(text []byte, lines *bufio.Scanner) bool {
+	decode := func(text []byte) error { return json.NewDecoder(bytes.NewReader(text)).Decode(new(json.RawMessage)) }
+	if text[0] != '{' || !errors.Is(decode(text), io.ErrUnexpectedEOF) {
+		return false
+	}
+	joined := append(bytes.Clone(text), '\n')
+	for lines.Scan() {
+		if next := bytes.TrimSpace(lines.Bytes()); len(next) > 0 {
+			err := decode(append(joined, next...))
+			return err == nil || errors.Is(err, io.ErrUnexpectedEOF)
+		}
+	}
+	return false
+}
+
 func jsonLineArgs(line int, text []byte, o *Options) ([]byte, error) {
 	switch {
 	case text[0] == '[':
 		return nil, errors.New("found an array, but JSON Lines has one object per line; pass --format json")
 	case string(text) == "{":
-		return nil, errors.New("found a multi-line object, but JSON Lines has one object per line; pass --format json if each object is a row")
+		return nil, errMultiLine
 	case text[0] != '{':
 		return nil, errors.New("not a JSON object; JSON Lines has one object per line")
 	}
