@@ -31,6 +31,14 @@ test("a tenant can't take the key of a monthly charge", function(t)
   t:equal(billing:charge("ben", 5, "2026-11 ben", "2026-11"), 15)
 end)
 
+test("a declined charge records no key, so its retry pays once there are funds", function(t)
+  tenants(t)
+  t:fails("script", function() billing:charge("anna", 15, "2026-11 anna", "2026-11") end)
+  billing:pay("anna", 10, "anna's second payment")
+  t:equal(billing:charge("anna", 15, "2026-11 anna", "2026-11"), 5)
+  t:equal(billing:charge("anna", 15, "2026-11 anna", "2026-11"), 5, "only now is a retry without effect")
+end)
+
 test("only whole, positive amounts are spent", function(t)
   tenants(t):run(function()
     for _, amount in ipairs({"1", 0.5, 0 / 0}) do
