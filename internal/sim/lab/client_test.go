@@ -55,3 +55,13 @@ func TestGivenUpCallKeepsItsSession(t *testing.T) {
 		t.Error("the session was kept although no call could still run")
 	}
 }
+
+// A client's views share one session, whichever of them has opened it. Were it bound to that name, each
+// change of name would replace it, and a lost response would leave the outcome unknown.
+func TestViewsShareASession(t *testing.T) {
+	c := newCounterCluster(t, 1, nil).NewClient("c")
+	must(t, c.As("ann"), wire.OpPropose, inc())
+	if callAfter(t, c.As("bob"), time.Second) {
+		t.Error("the session was replaced for a call in another name")
+	}
+}
