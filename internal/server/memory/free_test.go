@@ -22,6 +22,12 @@ func TestFreeOn(t *testing.T) {
 			"sys/fs/cgroup/pod/memory.current":  "900\n",
 			"sys/fs/cgroup/pod/memory.stat":     "anon 600\ninactive_file 200\nactive_file 50\n",
 		}, 350},
+		{"memory.high below memory.max", map[string]string{
+			"proc/meminfo": host, "proc/self/cgroup": "0::/node\n",
+			"sys/fs/cgroup/node/memory.max":     "2000\n",
+			"sys/fs/cgroup/node/memory.high":    "1000\n",
+			"sys/fs/cgroup/node/memory.current": "900\n",
+		}, 100},
 		{"version 1 in a container, which sees its group as the root", map[string]string{
 			"proc/meminfo": host, "proc/self/cgroup": "5:cpu:/other\n4:memory:/docker/abc\n",
 			"sys/fs/cgroup/memory/memory.limit_in_bytes": "1000\n",
