@@ -3,8 +3,10 @@ package s3
 import (
 	"fmt"
 	"net"
+	"net/http"
 	"net/url"
 	"os"
+	"sync/atomic"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/encrypt"
@@ -32,6 +34,27 @@ func uploadEncryption() (encrypt.ServerSide, error) {
 		return encrypt.NewSSE(), nil
 	}
 	return nil, nil
+}
+
+// initialEncryption asks for encryption only in the request that begins an upload. Amazon rejects the
+// headers in the request that completes a multipart upload, and minio-go omits them there only for
+// Amazon's own host names. A transport can't remove them, because they are signed.
+type initialEncryption struct {
+	encrypt.ServerSide
+	begun atomic.Bool
+}
+
+// Read implements minio.PutObjectOptions.Progress, which receives the content as it is sent.
+func (e *initialEncryption) Read(sent []byte) (int, error) {
+	e.begun.Store(true)
+	return len(sent), nil
+}
+
+// Marshal implements encrypt.ServerSide. Retries of a request reuse its headers.
+func (e *initialEncryption) Marshal(header http.Header) {
+	if !e.begun.Load() {
+		e.ServerSide.Marshal(header)
+	}
 }
 
 // addressing returns whether requests name the bucket in the host name or in the path.

@@ -2,9 +2,11 @@ package s3
 
 import (
 	"context"
+	"io"
 	"net"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/minio/minio-go/v7"
@@ -85,6 +87,26 @@ func TestAddressingDefaults(t *testing.T) {
 				t.Error(err)
 			}
 		})
+	}
+}
+
+// A request that is retried after its content was sent must still ask for encryption, as must the next upload.
+func TestRetriedUploadIsEncrypted(t *testing.T) {
+	mock := s3test.StartMock(t, s3test.Rules{Encryption: "AES256"})
+	var failed atomic.Bool
+	mock.SetFault(func(w http.ResponseWriter, r *http.Request, service http.Handler) {
+		if r.Method == http.MethodPut && !failed.Swap(true) {
+			io.Copy(io.Discard, r.Body)
+			w.WriteHeader(http.StatusServiceUnavailable)
+			return
+		}
+		service.ServeHTTP(w, r)
+	})
+	s := openWith(t, mock, "SYNCSH_S3_ENCRYPTION=AES256")
+	for _, name := range []string{"a.snap", "b.snap"} {
+		if err := uploadContent(t.Context(), s, name, randomContent(100)); err != nil {
+			t.Error(err)
+		}
 	}
 }
 

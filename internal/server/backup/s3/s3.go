@@ -83,7 +83,12 @@ func (s *Store) list(ctx context.Context) (files []backup.File, err error) {
 
 func (s *Store) Put(ctx context.Context, name string, content *io.SectionReader) error {
 	// Buckets with Object Lock require Content-MD5.
-	options := minio.PutObjectOptions{SendContentMd5: true, ServerSideEncryption: s.encryption}
+	options := minio.PutObjectOptions{SendContentMd5: true}
+	if s.encryption != nil {
+		initial := &initialEncryption{ServerSide: s.encryption}
+		options.ServerSideEncryption = initial
+		options.Progress = initial
+	}
 	_, err := s.client.PutObject(ctx, s.bucket, s.prefix+name, content, content.Size(), options)
 	return err
 }

@@ -109,11 +109,12 @@ func (m *Mock) serve(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.Query()
 	startsUpload := r.Method == http.MethodPut && !query.Has("uploadId") || query.Has("uploads")
 	encryption := r.Header.Get("X-Amz-Server-Side-Encryption")
+	kmsKey := r.Header.Get("X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id")
 	switch {
-	case startsUpload && (encryption != m.rules.Encryption || r.Header.Get("X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id") != m.rules.KMSKey):
+	case startsUpload && (encryption != m.rules.Encryption || kmsKey != m.rules.KMSKey):
 		refuse(w, http.StatusForbidden, "AccessDenied")
 		return
-	case !startsUpload && r.Method != http.MethodPost && encryption != "": // S3 rejects it on a download or a part
+	case !startsUpload && (encryption != "" || kmsKey != ""): // S3 accepts them on no other request
 		refuse(w, http.StatusBadRequest, "InvalidArgument")
 		return
 	}
