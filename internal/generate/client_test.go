@@ -85,6 +85,10 @@ func TestClients(t *testing.T) {
 			}
 		}
 	}
+	// An .mts file, which is an ES module in any project, reserves some syntax for JSX.
+	if err := os.WriteFile(filepath.Join(dir, "objects.mts"), clients["ts"], 0o600); err != nil {
+		t.Fatal(err)
+	}
 	if !strings.Contains(string(clients["py"]), "class Any_:") {
 		t.Error("py: no class Any_")
 	}
@@ -94,7 +98,7 @@ func TestClients(t *testing.T) {
 		}
 	}
 	for _, command := range [][]string{
-		{"node", tsc, "--strict", "--skipLibCheck", "--target", "es2022", "--noEmit", filepath.Join(dir, "syncsh.ts")},
+		{"node", tsc, "--strict", "--skipLibCheck", "--target", "es2022", "--noEmit", filepath.Join(dir, "syncsh.ts"), filepath.Join(dir, "objects.mts")},
 		{"python3", "-W", "error", "-c", "import sys; sys.dont_write_bytecode = True; sys.path[0] = sys.argv[1]; import syncsh; syncsh.Map(syncsh.Cluster()).submit_.submit; syncsh.LocalNode_.close", dir},
 	} {
 		t.Run(command[0], func(t *testing.T) {
