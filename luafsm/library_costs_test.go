@@ -32,6 +32,7 @@ o:put(3, 3, 60)
 o:put_if(3, 3, 4, 60)
 o:incr(3)
 o:incr("new", 1, 60)
+o:expire(3, 90) o:ttl(3) o:persist(3)
 o:sweep()
 o:get(2)
 o:len()
@@ -119,7 +120,8 @@ o:score("k5") o:len() o:top(10, "k50")`, linear: "o:rank('k1')"},
 }
 
 const (
-	queueFill  = `o:configure({tries = 1, dead = 100000}) o:put(i) o:put(i) if i % 2 == 0 then o:fail(o:reserve().receipt) else o:reserve() end`
+	queueFill  = `o:configure({capacity = 100000, tries = 1, dead = 100000}) o:add(i, {key = k, delay = 600})
+o:put(i) o:put(i) if i % 2 == 0 then o:fail(o:reserve().receipt) else o:reserve() end`
 	queueCalls = `o:configure({capacity = 100000})
 o:put(1)
 o:get()
@@ -130,6 +132,11 @@ o:reserve_once("k") assert(o:release(o:reserve_once("k").receipt))
 o:reserve_or_wait("w") o:is_waiting("w") o:stop_waiting("w") o:dropped()
 o:revive(next(o.dead))
 o:forget(next(o.dead))
+o:add(1, {key = "new", delay = 60})
+o:add(2, {key = "k1", replace = true})
+o:find("k2") o:cancel("k2")
+o:promote()
+o:list("ready", 10) o:list("reserved", 10) o:list("delayed", 10) o:delayed()
 o:dead_letters(10) o:peek() o:qsize() o:empty() o:full()`
 )
 

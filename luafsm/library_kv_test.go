@@ -47,7 +47,7 @@ func TestKVModel(t *testing.T) {
 		expect := func(want, method string, values ...any) {
 			r.expect(fmt.Sprint("call ", i, ", ", method, values), show(r.call("kv", method, values...)), want)
 		}
-		switch random.IntN(6) {
+		switch random.IntN(9) {
 		case 0:
 			model[key] = entry{value: value}
 			expect(text(before.value), "set", key, value)
@@ -68,6 +68,20 @@ func TestKVModel(t *testing.T) {
 			}
 			expect(text(matches)+" "+text(model[key].value), "swap", key, expected, value)
 		case 5:
+			if before.value != nil {
+				model[key] = entry{before.value, withTTL.expires}
+			}
+			expect(text(before.value != nil), "expire", key, ttl)
+		case 6:
+			model[key] = entry{value: before.value}
+			expect(text(before.value != nil), "persist", key)
+		case 7:
+			var seconds any
+			if before.expires != 0 {
+				seconds = float64(before.expires-r.clock) / 1000
+			}
+			r.expect(fmt.Sprint("call ", i, ", ttl of ", key), r.exec("return kv:ttl(...)", key), text(seconds)+" "+text(before.value != nil))
+		case 8:
 			switch number := before.value.(type) {
 			case int:
 				model[key] = entry{number - 1, before.expires}
@@ -107,7 +121,7 @@ for i = 1, 20 do kv:put(i, large, 60) end`)
 		},
 		"at a full quota, where renewals work": func(r *rig) {
 			r.fillQuota()
-			r.mustExec(`kv:put("k1", 2, 90) assert(kv:put_if("k2", 2, 2, 10)) kv:incr("k3", 1, 10)`)
+			r.mustExec(`kv:put("k1", 2, 90) assert(kv:put_if("k2", 2, 2, 10)) kv:incr("k3", 1, 10) assert(kv:expire("k4", 80))`)
 		},
 		"after a failure, even at a full quota": func(r *rig) {
 			r.set("instructions", 1000)

@@ -8,7 +8,7 @@ local wrong = {{"x"}, {"5"}, {5}, {true}, {false}, {{}}, {nil}}
 -- A valid argument for each parameter name. Others are nil.
 local usual = {
   name = "a", key = "a", owner = "me", party = "me", candidate = "me", player = "a", account = "a", member = "a",
-  service = "a", from = "a", to = "b", prefix = "", mode = "write",
+  service = "a", from = "a", to = "b", prefix = "", mode = "write", state = "ready",
   ttl = 60, seconds = 60, spec = 60, timeout = 1, wait = 1, patience = 1, delay = 1,
   by = 1, n = 1, limit = 5, position = 1, parties = 2, permits = 1, rate = 1, burst = 1, amount = 1, score = 1, points = 1,
   value = 1, expected = 1, data = 1, priority = 1, version = 0, due = 1,

@@ -1,0 +1,214 @@
+-- Moves a queue's jobs between their states. A job's place is its key in the table of its state:
+--
+-- ready     self.ready, the line: the lowest place is next
+-- reserved  self.taken, by receipt
+-- delayed   self.later
+-- dead      self.dead, by id
+--
+-- job.not_before is the time at which a delayed job may join the line. Clearing it frees more than a
+-- place in the line adds, so a job can fall due at a full quota.
+
+local lag_most = 100000                      -- by which ids and receipts may be behind the log index
+local follower_check = 60000                 -- ms; an earlier script may have ended the head without notice
+
+-- place_of returns a job's place in the line, given a number that puts it after those with lower ones.
+-- The modules are passed in because each `require` in a built-in script becomes a copy of its module.
+---@param place_of fun(job: table, turn: integer): integer|string
+---@param idle table lib.idle
+---@param delayed table lib.jobs_delayed
+---@param keys table lib.jobs_keys
+---@return table moves
+return function(place_of, idle, delayed, keys)
+  local moves = {}
+
+  -- Ids and receipts count up, and catch up with the log index when it is far ahead. A
+  -- restore advances it by more than that, so none is issued again.
+  ---@param self table
+  ---@param field "last_id"|"last_receipt"
+  ---@return integer
+  function moves.issue(self, field)
+    local n, at = self[field] + 1, index()
+    if at - n > lag_most then
+      n = at
+    end
+    self[field] = n
+    return n
+  end
+  local issue = moves.issue
+
+  -- Adds a job to the line. The caller tracks its key.
+  ---@param self table
+  ---@param job table
+  ---@param place integer|string
+  function moves.line_up(self, job, place)
+    self.ready[place] = job
+    local count = self.ready_count + 1
+    self.ready_count = count
+    if count == 1 then
+      if self.idle then
+        idle.first_job_arrived(self)
+      else
+        emit("ready")
+      end
+    end
+  end
+
+  -- Removes a job from the line: the next one, unless a place is given. Returns it, if there is one.
+  ---@param self table
+  ---@param place? integer|string
+  ---@return table? job
+  function moves.leave_line(self, place)
+    local ready = self.ready
+    place = place or next(ready)
+    if not place then
+      return nil
+    end
+    local job = ready[place]
+    ready[place] = nil
+    self.ready_count = self.ready_count - 1
+    if self.alarm then
+      idle.job_taken(self)
+    end
+    return job
+  end
+
+  -- Adds a job to the line, at the position of its id unless a turn is given.
+  ---@param self table
+  ---@param job table
+  ---@param turn? integer
+  function moves.make_ready(self, job, turn)
+    local place = place_of(job, turn or job.id)
+    moves.line_up(self, job, place)
+    keys.track(self, job, place)
+  end
+
+  -- Keeps a job under a new receipt for a time. The caller tracks its key.
+  ---@param self table
+  ---@param job table
+  ---@param seconds number
+  ---@return integer receipt
+  function moves.hand_out(self, job, seconds)
+    local receipt = issue(self, "last_receipt")
+    job.due = now() + seconds
+    job.timer = after(seconds, "expire", receipt)
+    self.taken[receipt] = job
+    return receipt
+  end
+
+  -- Ends what hand_out began.
+  ---@param self table
+  ---@param job table
+  ---@param receipt integer
+  function moves.withdraw(self, job, receipt)
+    cancel(job.timer)
+    self.taken[receipt] = nil
+    if job.key then
+      self.keys[job.key] = nil
+    end
+  end
+
+  -- Like withdraw, for a job that stays in the queue.
+  ---@param self table
+  ---@param receipt integer
+  ---@return table job
+  function moves.take_back(self, receipt)
+    local job = self.taken[receipt]
+    moves.withdraw(self, job, receipt)
+    job.due, job.timer, job.key = nil, nil, nil
+    return job
+  end
+
+  -- Puts a job that has job.not_before where it must wait: behind the head of its key, among the delayed
+  -- jobs, or at the back of the line. A new job's id is its turn; any other gets a new one.
+  ---@param self table
+  ---@param job table
+  ---@param turn? integer
+  function moves.admit(self, job, turn)
+    local key, present = job.unique, delayed.clock(self)
+    if key and keys.head(self, key) and not keys.follower(self, key) then
+      self.followers[key] = delayed.put(self, job, math.max(job.not_before, present + follower_check))
+    elseif job.not_before > present then
+      keys.track(self, job, delayed.put(self, job, job.not_before))
+    else
+      job.not_before = nil
+      moves.make_ready(self, job, turn or issue(self, "last_id"))
+    end
+  end
+
+  local function undelay(self, place)
+    local job = delayed.remove(self, place)
+    if job.unique and self.followers[job.unique] == place then
+      self.followers[job.unique] = nil
+    end
+    return job
+  end
+
+  -- Admits a delayed job again, because its time has come or its head has ended.
+  ---@param self table
+  ---@param place string
+  function moves.readmit(self, place)
+    moves.admit(self, undelay(self, place))
+  end
+
+  -- Takes a job from wherever it is. The caller admits another in its place, or lowers self.count.
+  ---@param self table
+  ---@param job table
+  ---@param state string
+  ---@param place integer|string
+  function moves.remove(self, job, state, place)
+    if state == "ready" then
+      moves.leave_line(self, place)
+    elseif state == "reserved" then
+      moves.withdraw(self, job, place --[[@as integer]])
+    else
+      undelay(self, place)
+    end
+  end
+
+  -- A job with this key has ended. Its follower becomes the head, or else the key is free.
+  ---@param self table
+  ---@param key string
+  function moves.pass_key_on(self, key)
+    if keys.head(self, key) then
+      return
+    end
+    self.heads[key] = nil
+    if self.followers[key] then
+      moves.readmit(self, self.followers[key])
+    end
+  end
+
+  ---@param self table
+  ---@param id integer
+  function moves.drop_letter(self, id)
+    self.dead[id] = nil
+    self.dead_count = self.dead_count - 1
+  end
+
+  local function bury(self, job)
+    self.count = self.count - 1
+    self.dead[job.id] = job
+    self.dead_count = self.dead_count + 1
+    emit("dead", job.id, job.tries)
+    for _ = 1, math.min(10, self.dead_count - self.options.dead) do -- not all at once: the bound may be far lower now
+      moves.drop_letter(self, (next(self.dead)))
+      self.dropped_count = (self.dropped_count or 0) + 1
+    end
+    if job.unique then
+      moves.pass_key_on(self, job.unique)
+    end
+  end
+
+  -- Returns a job that was taken back to the line, or makes it a dead letter after its last try.
+  ---@param self table
+  ---@param job table
+  function moves.retry(self, job)
+    if job.tries >= self.options.tries then
+      bury(self, job)
+    else
+      moves.make_ready(self, job)
+    end
+  end
+
+  return moves
+end
