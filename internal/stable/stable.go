@@ -1,9 +1,9 @@
-// Package stable quotes and splits text exactly as Go 1.26 does, whichever Go builds it.
+// Package stable quotes text, splits it and reads numbers exactly as Go 1.26 does, whichever Go builds it.
 //
-// The standard library follows new releases of Unicode, and may change how it escapes a character.
-// Replicas that were built with different versions of Go must still produce the same results, errors and
-// charges, so every package that luafsm links uses these functions instead. A test in internal/test/arch
-// enforces that. Their results must never change.
+// The standard library follows new releases of Unicode, and may change how it escapes a character or
+// reads an extreme numeral. Replicas that were built with different versions of Go must still produce
+// the same results, errors and charges, so every package that luafsm links uses these functions instead.
+// A test in internal/test/arch enforces that. Their results must never change.
 package stable
 
 import (

@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/syncsh/syncsh/internal/stable"
 )
 
 const (
@@ -337,7 +339,7 @@ func (p *jsonParser) number() error {
 	if err := p.meter.Steps((end-at)/plainBytesPerStep + DecimalSteps(p.s[at:end])); err != nil {
 		return err
 	}
-	f, err := strconv.ParseFloat(p.s[at:end], 64)
+	f, err := stable.ParseFloat(p.s[at:end])
 	if err != nil {
 		return p.fail(at, "number out of range")
 	}

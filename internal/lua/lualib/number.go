@@ -7,6 +7,8 @@ import (
 	"math/bits"
 	"strconv"
 	"strings"
+
+	"github.com/syncsh/syncsh/internal/stable"
 )
 
 // FormatNumber formats a number as tostring does, like C's "%.14g", with these cases fixed
@@ -64,13 +66,13 @@ func ParseNumber(s string) (float64, bool) {
 		if strings.Trim(digits[2:], "0123456789abcdefABCDEF") != "" {
 			return 0, false
 		}
-		f, err := strconv.ParseFloat(s+"p0", 64)
+		f, err := stable.ParseFloat(s + "p0")
 		return f, accepted(err)
 	}
 	if !isDecimal(digits) {
 		return 0, false
 	}
-	f, err := strconv.ParseFloat(s, 64)
+	f, err := stable.ParseFloat(s)
 	return f, accepted(err)
 }
 

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	lua "github.com/yuin/gopher-lua"
+
+	"github.com/syncsh/syncsh/internal/stable"
 )
 
 // timeFunctions is the syncsh.time module. It uses Go's time package only for UTC
@@ -89,6 +91,6 @@ func timeParse(h ModuleHost, l *lua.LState) int {
 	if m[8] == "-" {
 		offset = -offset
 	}
-	fraction, _ := strconv.ParseFloat("0"+m[7], 64)
+	fraction, _ := stable.ParseFloat("0" + m[7])
 	return Push(l, lua.LNumber(float64(day.Unix()+int64(3600*part(4)+60*part(5)+part(6)-offset))+fraction))
 }

@@ -28,18 +28,19 @@ func TestMachineLinksOnlyCorePackages(t *testing.T) {
 	}
 }
 
-// unstableFunction matches the functions whose results follow Go's tables of Unicode, or its choice of
-// escapes. Packages that consist of such functions, like unicode and encoding/json, are not among
-// coreImports.
-var unstableFunction = regexp.MustCompile(`^(strconv\.((Append)?Quote\w*|IsPrint|IsGraphic|CanBackquote)|` +
+// unstableFunction matches the functions whose results follow Go's tables of Unicode, its choice of escapes, or
+// its mistakes in long numerals. Packages that consist of such functions, like unicode and encoding/json,
+// are not among coreImports.
+var unstableFunction = regexp.MustCompile(`^(strconv\.((Append)?Quote\w*|IsPrint|IsGraphic|CanBackquote|ParseFloat)|` +
 	`(strings|bytes)\.(To(Lower|Upper|Title)\w*|Title|EqualFold|Fields|FieldsSeq|TrimSpace))$`)
 
 // unstableSyntax matches the same in a string: the verbs %q, %#v and %#U of fmt, and a regular
 // expression's Unicode classes and case folding.
 var unstableSyntax = regexp.MustCompile(`(^|[^%])(%%)*%([-+# 0-9.*\[\]]*q|#[vU])|\\[pP][{A-Z]|\(\?[a-zA-Z]*i[a-zA-Z]*[:)]`)
 
-// onlyForASCII lists the uses of unstable functions whose arguments are always ASCII.
-var onlyForASCII = map[string][]string{
+// safeUses lists the uses of unstable functions whose arguments every version treats alike.
+var safeUses = map[string][]string{
+	"internal/stable/number.go":       {"strconv.ParseFloat"},               // at most 800 digits before the point
 	"internal/lua/lualib/format.go":   {"bytes.ToUpper", "strings.ToUpper"}, // formatted numbers
 	"internal/lua/luacode/private.go": {"strings.EqualFold"},                // the names of gopher-lua's fields
 }
@@ -65,7 +66,7 @@ func unstableUses(file *ast.File, report func(at token.Pos, use string)) {
 func TestMachineTextIsStable(t *testing.T) {
 	for _, s := range machineSources(t) {
 		unstableUses(s.ast, func(at token.Pos, use string) {
-			if !slices.Contains(onlyForASCII[s.name], use) {
+			if !slices.Contains(safeUses[s.name], use) {
 				t.Errorf("%s: %s depends on the version of Go; use package internal/stable", s.fset.Position(at), use)
 			}
 		})
