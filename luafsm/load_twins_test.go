@@ -22,7 +22,7 @@ var twinCalls = map[string][]string{
 	"ledger":      {"configure({key_ttl = ttl})", "open(who)", "deposit(who, 5, who .. name)", "expire()"},
 	"lock":        {"acquire(name, who, ttl)", "prolong(name, who, ttl)", "release(name, who)"},
 	"pqueue":      {"put(name, ttl)", "reserve(ttl)", "reserve(ttl)", "ack(any(o.taken))", "extend(any(o.taken), ttl)", "fail(any(o.taken), ttl)"},
-	"queue":       {"put(name)", "reserve(ttl)", "reserve_once(who, ttl)", "ack(any(o.taken))", "extend(any(o.taken), ttl)", "fail(any(o.taken), ttl)"},
+	"queue":       {"put(name)", "add(who, {key = name, delay = ttl})", "cancel(name)", "reserve(ttl)", "reserve_once(who, ttl)", "ack(any(o.taken))", "extend(any(o.taken), ttl)", "fail(any(o.taken), ttl)"},
 	"ratelimiter": {"define(name, 0.2, 3)", "allow(name, who)", "allow(name, who)", "refill(name, who)", "remove('n1')"},
 	"registry":    {"register(name, who, {}, ttl)", "renew(name, who, ttl)", "remove(name, who)"},
 	"rwlock":      {"acquire(name, who, 'read', ttl)", "acquire(name, who, 'write', ttl)", "prolong(name, who, ttl)", "release(name, who)"},

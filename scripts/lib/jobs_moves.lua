@@ -53,23 +53,14 @@ return function(place_of, idle, delayed, keys)
     end
   end
 
-  -- Removes a job from the line: the next one, unless a place is given. Returns it, if there is one.
   ---@param self table
-  ---@param place? integer|string
-  ---@return table? job
+  ---@param place integer|string
   function moves.leave_line(self, place)
-    local ready = self.ready
-    place = place or next(ready)
-    if not place then
-      return nil
-    end
-    local job = ready[place]
-    ready[place] = nil
+    self.ready[place] = nil
     self.ready_count = self.ready_count - 1
     if self.alarm then
       idle.job_taken(self)
     end
-    return job
   end
 
   -- Adds a job to the line, at the position of its id unless a turn is given.
