@@ -120,7 +120,7 @@ o:score("k5") o:len() o:top(10, "k50")`, linear: "o:rank('k1')"},
 }
 
 const (
-	queueFill  = `o:configure({capacity = 100000, tries = 1, dead = 100000}) o:add(i, {key = k, delay = 600})
+	queueFill = `o:configure({capacity = 100000, tries = 1, dead = 100000}) o:add(i, {key = k, delay = 600})
 o:put(i) o:put(i) if i % 2 == 0 then o:fail(o:reserve().receipt) else o:reserve() end`
 	queueCalls = `o:configure({capacity = 100000})
 o:put(1)

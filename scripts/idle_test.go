@@ -10,6 +10,7 @@ import (
 	"github.com/syncsh/syncsh/internal/test/cluster"
 	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/internal/test/memnet"
+	"github.com/syncsh/syncsh/scripts"
 )
 
 // These tests cover the timing and the limits of lib/idle.lua. TestWorkers in internal/test/e2e has
@@ -251,5 +252,23 @@ func TestOutageDropsNoDeadLetter(t *testing.T) {
 				t.Errorf("%s: got %s dead letters, dropped ones and their limit, want [1500 0 1500]", queue, got)
 			}
 		}
+	})
+}
+
+// The queue keeps the second of two jobs for a dead worker, and its alarm is late, as when other timers are
+// behind. The live worker, which was turned away, gets that job once the claim has ended.
+func TestJobOfADeadWorkerNeedsNoAlarm(t *testing.T) {
+	effort.Long(t)
+	forEachWorker(t, func(t *testing.T, nodes *cluster.Cluster, c *client.Client, w worker) {
+		queue, _ := scripts.Get("queue.lua")
+		late := strings.Replace(queue.Source, "self.alarm = after(seconds,", "self.alarm = after(3600,", 1)
+		cluster.Deploy(t, c, queue.Name, late)
+		w.start(t, nodes.Dial(client.Config{}))
+		listDead(t, c, 1)
+		execLua(t, c, `queue:put(1) queue:put(2)`)
+		time.Sleep(200 * time.Millisecond)
+		expectField(t, c, "count", 1)
+		time.Sleep(200 * time.Millisecond)
+		expectField(t, c, "count", 0)
 	})
 }

@@ -256,6 +256,7 @@ function workers.run(queue, watch, work, seconds, delay)
   end
   local function one(job)
     local guard = guards.keep(seconds, taker.sent, function() return job:extend() end, function() end)
+    local loss = job.key and "the job was cancelled, or its reservation expired" or "the reservation expired"
     local outcome ---@type string? "ack" or "fail", once the job is settled
     local valid = false
     -- Retries through an outage for as long as the reservation lasts.
@@ -289,7 +290,7 @@ function workers.run(queue, watch, work, seconds, delay)
       guards.warn("a job failed after this error: " .. tostring(problem))
     end
     if ok and job.lost then                  -- work may have stopped early
-      ok, problem = false, "the reservation expired"
+      ok, problem = false, loss
     end
     local settled, trouble = pcall(function() return ok and job:ack() or not ok and job:fail(delay or 1) end)
     guard.stop()
@@ -307,7 +308,7 @@ function workers.run(queue, watch, work, seconds, delay)
       if not settled and type(trouble) == "table" and trouble.code == "script" then
         problem = trouble                    -- such as an invalid delay, which the job's error would hide
       end
-      worker.problem = not ok and problem or not settled and trouble or not valid and "the reservation expired" or worker.problem
+      worker.problem = not ok and problem or not settled and trouble or not valid and loss or worker.problem
     end
   end
   local function work_on_next()

@@ -26,6 +26,7 @@ var workerStories = map[string][]workerPromise{
 		{"the last try leaves a dead letter", jobBecomesDeadLetter},
 		{"a job can choose its delay", jobIsPostponed},
 		{"a job learns that it is lost", jobIsLost},
+		{"a job has its key, and learns that it is cancelled", jobIsCancelled},
 		{"jobs stay reserved, up to the concurrency", jobsStayReserved},
 		{"an idle consumer waits once", consumerWaitsOnce},
 		{"a signal lets the running job finish", signalStopsBusyWorker},
@@ -45,11 +46,11 @@ var workerStories = map[string][]workerPromise{
 
 // Every way to consume keeps every promise, at a concurrency of one and of many.
 //
-// A worker prints "began VALUE TRIES" and "ended VALUE TRIES" around each job. The value says what
-// the first try does: "raise", "timeout" and "cancelled" fail, "postpone" fails with a delay of an
-// hour, "lose" lasts until the job is lost, and "hold..." until a file of that name exists. Later
-// tries succeed, except those of "poison". If consuming fails, the worker prints "error" and
-// consumes again. After SIGTERM it prints "stopping".
+// A worker prints "began VALUE TRIES" and "ended VALUE TRIES" around each job, and "key KEY" if it has
+// one. The value says what the first try does: "raise", "timeout" and "cancelled" fail, "postpone"
+// fails with a delay of an hour, "lose" lasts until the job is lost, and "hold..." until a file of that
+// name exists. Later tries succeed, except those of "poison". If consuming fails, the worker prints
+// "error" and consumes again. After SIGTERM it prints "stopping".
 func TestWorkerPromises(t *testing.T) {
 	needClients(t)
 	t.Parallel()
@@ -113,6 +114,20 @@ func jobIsLost(s *workerStaff) {
 	s.awaitOutput("ended lose 1")
 	s.awaitOutput("ended lose 2")
 	s.awaitLua("q.count == 0")
+}
+
+func jobIsCancelled(s *workerStaff) {
+	s.forgetOutput()
+	s.lua("q:add('lose', {key = 'export-7', delay = 0.1})")
+	s.awaitOutput("\nkey export-7\n")
+	s.lua("assert(q:cancel('export-7').state == 'reserved')")
+	s.awaitOutput("ended lose 1")
+	s.await("the warning", func(w *staffWorker) bool {
+		return w.way == "lua" || strings.Contains(w.output(), "the job was cancelled") // Lua has it in worker.problem
+	})
+	s.awaitLua("q.count == 0")
+	s.forbidOutput("delivered again")
+	s.forbidOutput("began lose 2")
 }
 
 func jobsStayReserved(s *workerStaff) {

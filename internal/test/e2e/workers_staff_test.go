@@ -304,6 +304,9 @@ func (s *workerStaff) launchGo(w *staffWorker) {
 // work runs a job of the Go worker.
 func (s *workerStaff) work(ctx context.Context, out io.Writer, job client.Job) error {
 	fmt.Fprintln(out, "began", job.Value, job.Tries)
+	if job.Key != "" {
+		fmt.Fprintln(out, "key", job.Key)
+	}
 	switch kind := job.Value.(string); {
 	case job.Tries > 1 && kind != "poison":
 	case kind == "raise" || kind == "poison":

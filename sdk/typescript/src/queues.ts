@@ -25,13 +25,15 @@ export interface ReservedJob<T = unknown> {
   /** 1 for the first delivery. */
   tries: number;
   receipt: number;
-  /** Aborts when the reservation could not be renewed: the job is then delivered again. */
+  /** The key with which the job was added, if any. */
+  key?: string;
+  /** Aborts when the reservation could not be renewed. Unless the job was cancelled, it is then delivered again. */
   signal: AbortSignal;
   /** Returns the job to the queue, to be retried after `delay` seconds or the queue's backoff, whichever is longer. */
   fail(delay?: number): Promise<void>;
 }
 
-type _Reservation<T> = { value: T; id: number; tries: number; receipt: number; sent: number };
+type _Reservation<T> = { value: T; id: number; tries: number; receipt: number; key?: string; sent: number };
 
 /** A reservation, and whether an earlier request had found no job. */
 type _Job<T> = _Reservation<T> & { waited: boolean };
@@ -50,6 +52,10 @@ function lacksRoom(error: unknown): boolean {
 type _ReserveMethod = "reserve_or_wait" | "reserve_once" | "reserve";
 
 const _LEAVE = 1000; // milliseconds for leaving the list of idle workers. If that fails, one job starts a little later.
+
+// Milliseconds after which a listed worker first checks the queue. That may have kept a job for a dead worker for
+// 0.25 s, and the timer that then wakes the others may be late.
+const _FIRST_POLL = 300;
 
 // The loops that a consumer adds for each job that was ready when it asked. A burst thus fills 100 slots in six round
 // trips.
@@ -81,6 +87,7 @@ class _Reserver<T> {
       // The wait starts again if the queue lists this worker, or fails to, against expectations.
       for (let listed = this.#method === "reserve_or_wait"; ; listed = this.#waiting) {
         Object.assign(this.#wait, this.#target(listed));
+        this.#wait.first = listed ? _FIRST_POLL : undefined;
         const attempt = async () => (await this.#attempt()) ?? (this.#waiting === listed ? null : "again");
         const job = await until<_Job<T> | "again">(this.#cluster, this.#wait, attempt);
         if (job !== "again") return job;
@@ -358,10 +365,9 @@ async function processJob<T>(
     const responded = (valid: unknown) => {
       if (valid !== false) return;
       lost.abort(lockLost(`the reservation of job ${id} has ended`));
-      _warnOnce(
-        `${object}:${method} came after the job's reservation had ended, so it has no effect; ` +
-          "the job may be delivered again",
-      );
+      // Only a key can cancel a job.
+      const fate = fields.key ? "the job was cancelled, or its reservation expired" : "the job may be delivered again";
+      _warnOnce(`${object}:${method} came after the job's reservation had ended, so it has no effect; ${fate}`);
     };
     const send = () => cluster._call("write", [object, method, receipt, ...args], 1, seconds * 1000, lease.check());
     // An outage may outlast the session. A receipt works only once, so the call is safe to repeat in a new one.

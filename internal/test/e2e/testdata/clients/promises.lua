@@ -9,6 +9,9 @@ end
 
 local function work(value, job)
   print("began " .. value .. " " .. job.tries)
+  if job.key then
+    print("key " .. job.key)
+  end
   local kind = job.tries == 1 and value or "succeed"
   if kind == "raise" or value == "poison" then
     error("out of paper")

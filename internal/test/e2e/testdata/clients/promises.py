@@ -21,6 +21,8 @@ def say(line):
 
 def begin(job):
     say(f"began {job.value} {job.tries}")
+    if job.key is not None:
+        say(f"key {job.key}")
     kind = job.value if job.tries == 1 else "succeed"
     if kind == "raise" or job.value == "poison":
         raise ValueError("out of paper")

@@ -8,6 +8,7 @@ const queue = new Queue(new Cluster(undefined, timeout * 1000), process.argv[2])
 
 async function work(job: ReservedJob<string>) {
   console.log(`began ${job.value} ${job.tries}`);
+  if (job.key !== undefined) console.log(`key ${job.key}`);
   const kind = job.tries === 1 ? job.value : "succeed";
   if (kind === "raise" || job.value === "poison") throw new Error("out of paper");
   if (kind === "timeout") await sleep(3600_000, null, { signal: AbortSignal.timeout(10) });
