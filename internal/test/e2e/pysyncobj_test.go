@@ -43,7 +43,7 @@ func TestPySyncObjPort(t *testing.T) {
 	noError(t, err)
 	path := filepath.Join(dir, "packages") + ":" + filepath.Join(root, "examples/pysyncobj")
 	program := filepath.Join(root, "internal/test/e2e/testdata/pysyncobj/port_test.py")
-	addrs := wiretest.Addrs(t, 2)
+	addrs := wiretest.Addrs(t, 3)
 	outputIn(t, dir, "env", "PYTHONDONTWRITEBYTECODE=1", "PYTHONPATH="+path, "CHECKOUT="+root,
-		"OLD_ADDR="+addrs[0], "NEW_ADDR="+addrs[1], "python3", program)
+		"OLD_ADDR="+addrs[0], "NEW_ADDR="+addrs[1], "ABSENT_ADDR="+addrs[2], "python3", program)
 }

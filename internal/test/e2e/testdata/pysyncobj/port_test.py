@@ -15,13 +15,14 @@ import unittest
 from unittest import mock
 
 from luavalues import OMIT
-from pysyncobj import SyncObjConsumer, batteries
+from pysyncobj import SyncObj, SyncObjConf, SyncObjConsumer, batteries
 from syncsh import LocalNode, SyncshError
-from transfer import attributes, transfer
+from transfer import attributes, catch_up, transfer
 
 CHECKOUT = pathlib.Path(os.environ["CHECKOUT"])
 EXAMPLE = CHECKOUT / "examples/pysyncobj"
 OLD_ADDR, NEW_ADDR = os.environ["OLD_ADDR"], os.environ["NEW_ADDR"]
+ABSENT_ADDR = os.environ["ABSENT_ADDR"]  # nothing listens there
 SCRIPTS = ["dict", "list", "set", "counter", "queue", "pqueue", str(EXAMPLE / "shop.lua"), str(EXAMPLE / "loader.lua")]
 OBJECTS = ["shop", "users", "notes", "banned", "visits", "mails", "tasks", "loader"]
 os.environ["SYNCSH_CONNECT"] = NEW_ADDR
@@ -141,6 +142,7 @@ class Transfer(unittest.TestCase):
         record = {"ids": {1: "a", 2: "b"}, "list": [False, [], {}], "raw": b"\xff", "most": -(2**53), "$map": 1.5}
         entries = {1: record, "1": float("inf"), False: "", 2.5: {"$map": 1}}
         own = Own()
+        syncsh("exec", "shop.open, shop.log, shop.empty = true, {}, {}")
         self.copy({
             "shop": attributes(own),
             "users": repl_dict(entries),
@@ -209,9 +211,24 @@ class Transfer(unittest.TestCase):
         self.copy(sources)
         self.assertEqual(state("shop", "orders"), {1: "anvil"})
 
+    def test_an_attribute_that_the_object_lacks(self):
+        refusal = self.refusal({"shop": {"orders": {1: "anvil"}, "lastId": 1}})
+        self.assertRegex(refusal, r"^shop\['lastId'\]: the object has no such field.*\nnothing was written")
+        self.assertEqual(state("shop"), {"last_id": 0, "orders": {}})
+        self.copy({"shop": {"orders": {1: "anvil"}, "last_id": 1}})
+        self.assertEqual(cluster.call("shop", "order", 1, "rope"), 2)
+
+    def test_a_field_that_starts_as_nil(self):
+        sources = {"shop": {"owner": "ann"}}
+        advice = re.search("if it starts as nil, run: (.*)", self.refusal(sources))
+        subprocess.run(advice[1], shell=True, check=True)
+        self.copy(sources)
+        self.assertEqual(state("shop", "owner"), "ann")
+
     def test_an_oversized_battery_becomes_an_attribute(self):
         notes = filled(batteries.ReplList(), "reset", [0] * 100_001)
         self.assertIn("make it an attribute", self.refusal({"notes": notes}))
+        syncsh("exec", "shop.notes = {}")
         self.copy({"shop": {"notes": notes.rawData()}})
 
     def test_a_run_continues_after_an_error(self):
@@ -220,6 +237,28 @@ class Transfer(unittest.TestCase):
         self.assertRegex(self.refusal(sources), "message_bytes.*\nrun this again")
         syncsh("settings", "message_bytes", "10000000")
         self.copy(sources)
+
+
+class CatchUp(unittest.TestCase):
+    """With commandsWaitLeader=False, a member refuses commands until it knows a leader."""
+
+    def member(self, partners):
+        member = SyncObj(OLD_ADDR, partners, SyncObjConf(commandsWaitLeader=False))
+        self.addCleanup(member._SyncObj__thread.join)  # until then, it holds the address
+        self.addCleanup(member.destroy)
+        return member
+
+    def test_it_waits_for_the_election(self):
+        member = self.member([])
+        catch_up(member)
+        self.assertIsNotNone(member.getStatus()["leader"])
+
+    def test_it_gives_up_without_a_majority(self):
+        member = self.member([ABSENT_ADDR])
+        began = time.monotonic()
+        with self.assertRaisesRegex(SystemExit, "no stable leader"):
+            catch_up(member, timeout=0.5)
+        self.assertGreaterEqual(time.monotonic() - began, 0.5)
 
 
 class Remedies(unittest.TestCase):
