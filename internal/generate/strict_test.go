@@ -19,7 +19,10 @@ print(Counter(cluster).inc(), Counter(cluster).submit.get().result())
 with Lock(cluster).hold("printer") as held:
     for job in Queue(cluster).consume():
         with job:
-            print(job.value, held.token)
+            print(job.value, job.key, held.token)
+Queue(cluster).add(1, {"key": "k", "delay": 0.5})
+for entry in Queue(cluster).list("delayed"):
+    print(entry["state"], entry.get("due"), entry.get("next"))
 `
 
 // Generated files must not be edited, so they pass pyright even in a project that sets it to strict.

@@ -21,6 +21,12 @@ func TestWorkersPage(t *testing.T) {
 	}
 }
 
+// TestJobsPage runs the recipes of docs/JOBS.md, and their specs.
+func TestJobsPage(t *testing.T) {
+	t.Parallel()
+	runWithOneNode(t, "docs/JOBS.md", 25)
+}
+
 // TestSubscriptionsPage runs the examples in docs/SUBSCRIPTIONS.md.
 func TestSubscriptionsPage(t *testing.T) {
 	t.Parallel()

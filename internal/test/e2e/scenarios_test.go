@@ -134,6 +134,13 @@ var scenarios = map[string]func(s *scenario){
 		s.expectLine(`interrupted`)
 		s.expectLine(`error lock_lost null`)
 	},
+	"keyed jobs and ttls": func(s *scenario) {
+		s.expect(`null`, "connect", s.nodeAddr, longTimeout)
+		s.expect(`null`, "create", s.name, "queue")
+		s.expect(`\["delayed","k","second"\]`, "postpone", s.name, 600)
+		s.call("kv", "set", s.name, 1)
+		s.expect(`(600|[45]\d\d)(\.\d+)?`, "expire", s.name, 600)
+	},
 	"a consumer waits, retries and renews": func(s *scenario) {
 		s.expect(`null`, "connect", s.nodeAddr, longTimeout)
 		s.expect(`null`, "create", s.name, "queue")

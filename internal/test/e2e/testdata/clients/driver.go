@@ -96,6 +96,15 @@ func execute(name string, args []any) (result any, err error) {
 			}
 			return ctx.Err()
 		})
+	case "postpone":
+		return postpone(NewQueue(cluster, text(0)), duration(1))
+	case "expire":
+		kv := NewKv(cluster, "kv")
+		if _, err := kv.Expire(ctx, text(0), duration(1)); err != nil {
+			return nil, err
+		}
+		left, _, err := kv.Ttl(ctx, text(0))
+		return left.Seconds(), err
 	case "consume":
 		return consume(NewQueue(cluster, text(0)), number(1), duration(2), duration(3))
 	}
@@ -135,6 +144,32 @@ func consume(queue Queue, n int, ttl, slow time.Duration) (seen []string, err er
 		err = nil
 	}
 	return seen, err
+}
+
+// postpone replaces a job with a delayed one. It returns what find, list and cancel then say of it.
+func postpone(queue Queue, delay time.Duration) ([]any, error) {
+	options := &QueueAddOptions{Key: new("k")}
+	if _, err := queue.Add(ctx, "first", options); err != nil {
+		return nil, err
+	}
+	options.Replace = new(true)
+	options.Delay = &delay
+	if _, err := queue.Add(ctx, "second", options); err != nil {
+		return nil, err
+	}
+	found, err := queue.Find(ctx, "k")
+	if err != nil {
+		return nil, err
+	}
+	listed, err := queue.List(ctx, "delayed", nil, nil)
+	if err != nil {
+		return nil, err
+	}
+	cancelled, err := queue.Cancel(ctx, "k")
+	if err != nil {
+		return nil, err
+	}
+	return []any{found.State, listed[0].Key, cancelled.Value}, nil
 }
 
 func roundTrip(kv Kv, rng *rand.Rand, n int) (string, error) {

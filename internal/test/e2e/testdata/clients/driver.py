@@ -91,6 +91,16 @@ class Blocking:
             if lost.wait(seconds):
                 say("interrupted")
 
+    def postpone(self, object, delay):
+        queue = Queue(self.cluster, object)
+        queue.add("first", {"key": "k"})
+        queue.add("second", {"key": "k", "replace": True, "delay": delay})
+        return [queue.find("k")["state"], queue.list("delayed")[0]["key"], queue.cancel("k")["value"]]
+
+    def expire(self, key, ttl):
+        Kv(self.cluster).expire(key, ttl)
+        return Kv(self.cluster).ttl(key)[0]
+
     def consume(self, object, n, ttl, seconds):
         seen = []
         for job in Queue(self.cluster, object).consume(ttl, delay=0.01):

@@ -68,6 +68,16 @@ const commands: Record<string, (...args: never[]) => unknown> = {
       signal.addEventListener("abort", () => console.log("interrupted"));
       await sleep(seconds * 1000, null, { signal });
     }, { ttl, wait }),
+  async postpone(object: string, delay: number) {
+    const queue = new Queue(cluster, object);
+    await queue.add("first", { key: "k" });
+    await queue.add("second", { key: "k", replace: true, delay });
+    return [(await queue.find("k"))?.state, (await queue.list("delayed"))[0]?.key, (await queue.cancel("k"))?.value];
+  },
+  async expire(key: string, ttl: number) {
+    await new Kv(cluster).expire(key, ttl);
+    return (await new Kv(cluster).ttl(key))[0];
+  },
   async consume(object: string, n: number, ttl: number, seconds: number) {
     const seen: string[] = [], stop = new AbortController();
     await new Queue(cluster, object).consume<string>(async (job) => {
