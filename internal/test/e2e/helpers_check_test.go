@@ -26,6 +26,8 @@ import (
 //	leave LEASE TOKEN    the driver has stopped working, and is about to release the lease
 //	finish LEASE TOKEN   the driver has completed a job, and is about to acknowledge it
 //	fail LEASE TOKEN     the driver is about to report that a job has failed
+//	added LEASE 0 TIME   its call of add with that key, which it began at TIME, has succeeded
+//	due LEASE 0 TIME     it starts a job that was added to run at TIME
 //
 // Drivers log these records about the data that they receive. UP and DOWN are two counters of the
 // object "probe" whose sum must always be zero.
@@ -61,6 +63,7 @@ import (
 // The test logs these records:
 //
 //	put JOB          it has added a job to the queue
+//	last-add         the drivers are to add no more keyed jobs
 //	emit - N         it has emitted the Nth "tick" event
 //	fault KIND MS    a fault has just ended, after MS milliseconds
 //	starved cpu MS   a driver has been waiting for a CPU for MS milliseconds
@@ -180,6 +183,7 @@ func (h *history) check() []violation {
 		h.checkJob(put, tenures[put.subject], hadFault)
 	}
 	for _, driver := range h.drivers {
+		h.checkKeyedJobs(driver, tenures)
 		h.checkEvents(driver)
 		h.checkWatch(driver)
 		h.checkProgress(driver, hadFault)
@@ -389,8 +393,8 @@ func (h *history) checkProgress(driver string, hadFault faultFinder) {
 func (h *history) summary() string {
 	text := fmt.Sprintf("%d jobs, %d events, %d periods with faults", len(h.recordsOf("put", "")), len(h.recordsOf("emit", "")), len(h.recordsOf("fault", "")))
 	for _, d := range h.drivers {
-		text += fmt.Sprintf("\n%-8s %4d leases, %3d jobs finished, %3d notifications of loss, %3d periods without CPU",
-			d, len(h.recordsOf("enter", d)), len(h.recordsOf("finish", d)), len(h.recordsOf("lost", d)), len(h.recordsOf("starved", d)))
+		text += fmt.Sprintf("\n%-8s %4d leases, %3d keyed jobs added, %3d jobs finished, %3d notifications of loss, %3d periods without CPU",
+			d, len(h.recordsOf("enter", d)), len(h.recordsOf("added", d)), len(h.recordsOf("finish", d)), len(h.recordsOf("lost", d)), len(h.recordsOf("starved", d)))
 	}
 	return text
 }
@@ -421,6 +425,11 @@ a 3.5 enter job-1 1 1
 a 4.5 finish job-1 1
 a 8 enter job-1 2 2
 a 9 finish job-1 2
+a 10.1 added job-a-1 0 10
+a 11 due job-a-1 0 10.5
+a 11 enter job-a-1 3 1
+a 12 finish job-a-1 3
+test 19 last-add - 0
 test 1 emit - 1
 test 2 emit - 2
 a 1 event tick 1
@@ -464,6 +473,11 @@ a 22 exit - 0`
 		{"jobs", "a 8 enter", "a 4.6 enter"},
 		{"jobs", "job-1 1 1", "job-1 1 2"},
 		{"jobs", "test 3 put job-1 0", "test 3 put job-2 0"},
+		{"early", "job-a-1 0 10.5", "job-a-1 0 11.1"},
+		{"keyed", "a 12 finish job-a-1 3", "a 11.6 added job-a-1 0 11.5\na 12 finish job-a-1 3"},
+		{"keyed", "a 12 finish job-a-1", "a 12 fail job-a-1"},
+		{"", "test 19 last-add - 0", "test 19 last-add - 0\na 19.1 added job-a-2 0 18.9"},
+		{"progress", "a 10.1 added job-a-1 0 10\n", ""},
 		{"events", "tick 2", "tick 1"},
 		{"events", "a 2 event tick 2\n", ""},
 		{"mirror", "pair 1 -1", "pair 1 0"},

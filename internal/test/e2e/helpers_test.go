@@ -76,7 +76,8 @@ var liveDrivers = []string{"python", "asyncio", "go", "ts"}
 //
 // Each driver also has work that it never restarts, and that must outlast every fault: it consumes
 // the queue "jobs_NAME", waits for the lock "gate-NAME" and watches a counter. And it makes numbered
-// writes, linearizable queries and new subscriptions, and cancels waits for locks.
+// writes, linearizable queries and new subscriptions, and cancels waits for locks. It also adds
+// keyed and delayed jobs to its queue; see helpers_keyed_test.go.
 //
 // Meanwhile the test itself checks HTTP, the command line and deploys; see helpers_requests_test.go.
 // The drivers are never idle, so another cluster has clients whose sessions expire before a failover.
@@ -118,12 +119,14 @@ func (r *helperRun) runRounds(round func(*rand.Rand)) {
 	stopTicks := inBackground(r.t, r.runProbeLoop)
 	stopLoad := inBackground(r.t, r.checkRequests, r.produceJobs)
 	r.awaitWorking("the start", recoveryTimeout)
+	stopKeyedJobs := r.startKeyedJobs()
 	time.Sleep(2 * pace()) // the drivers return to their gates
 	random := rand.New(rand.NewPCG(r.seed, 2))
 	for range *helpersRounds {
 		round(random)
 	}
 	r.awaitWorking("the last fault", recoveryTimeout)
+	stopKeyedJobs()
 	stopLoad()
 	stopTicks()
 	r.drainAndStopDrivers()

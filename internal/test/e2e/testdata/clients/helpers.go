@@ -104,14 +104,18 @@ func consume(random *rand.Rand) error {
 
 func process(held context.Context, job client.Job) error {
 	var value struct {
-		N       int     `json:"n"`
+		N       any     `json:"n"`
 		Seconds float64 `json:"seconds"`
 		Fails   bool    `json:"fails"`
+		Due     float64 `json:"due"`
 	}
 	if err := job.Scan(&value); err != nil {
 		log.Fatal(err)
 	}
 	lease := fmt.Sprint("job-", value.N)
+	if value.Due != 0 {
+		record("due", lease, 0, value.Due)
+	}
 	record("enter", lease, job.Receipt, job.Tries)
 	if sleep(held, time.Duration(value.Seconds*float64(time.Second))); context.Cause(held) == client.ErrLost {
 		record("lost", lease, job.Receipt)

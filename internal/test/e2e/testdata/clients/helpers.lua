@@ -87,6 +87,9 @@ timed("wait", function() assert(not lock:hold("taken", name, ttl, nil, 1)) end)
 
 local function process(value, job)
   local lease = "job-" .. value.n
+  if value.due then
+    record("due", lease, 0, string.format("%.6f", value.due))
+  end
   record("enter", lease, job.receipt, job.tries)
   local check
   check = every(0.02, function()
@@ -121,6 +124,18 @@ loop("consume", function()
 end)
 
 local worker = _G["jobs_" .. name]:run(process, ttl, 0.1)
+
+local adds = 0
+loop("add", function()
+  local adding = io.open("adding")
+  if adding and adding:close() then
+    adds = adds + 1
+    local n, began = name .. "-" .. math.floor(adds / 3), now()
+    local value = {n = n, seconds = 0.1, fails = adds % 7 == 0, due = began + math.random() * pace}
+    assert(_G["jobs_" .. name]:add(value, {key = "job-" .. n, at = value.due, replace = adds % 2 == 0}))
+    record("added", "job-" .. n, 0, string.format("%.6f", began))
+  end
+end)
 
 loop("gate", function()
   local held = lock:hold("gate-" .. name, name, ttl, nil, math.huge)

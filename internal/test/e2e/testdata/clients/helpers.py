@@ -17,6 +17,7 @@ PACE = float(os.environ["PACE"])
 random.seed(os.environ["SEED"])
 cluster = Cluster()
 numbers = itertools.count(1)
+adds = itertools.count(1)
 PING = f"ping-{NAME}"
 USERS = f"{NAME}-a", f"{NAME}-b"
 HOLDERS = {
@@ -60,6 +61,8 @@ def holding(lease, held, waited):
 def working(job):
     """Yields the pauses of a worker, and raises ValueError if the job fails."""
     lease, by = f"job-{job.value['n']}", time.monotonic() + job.value["seconds"]
+    if "due" in job.value:
+        record("due", lease, 0, job.value["due"])
     record("enter", lease, job.receipt, job.tries)
     while time.monotonic() < by and not job.lost:
         yield 0.02
@@ -103,6 +106,16 @@ def writing():
         record("refused" if e.happened is False else "unknown", NAME, n, e)
     else:
         record("wrote", NAME, n)
+
+
+@contextlib.contextmanager
+def adding():
+    """Yields the arguments of a call that adds a keyed job, and records its success."""
+    i, began = next(adds), time.time()
+    value = {"n": f"{NAME}-{i // 3}", "seconds": 0.1, "fails": i % 7 == 0, "due": began + random.random() * PACE}
+    key = f"job-{value['n']}"
+    yield f"jobs_{NAME}", "add", value, {"key": key, "at": value["due"], "replace": i % 2 == 0}
+    record("added", key, 0, began)
 
 
 def read_visits(user, visits, mine):
@@ -156,6 +169,11 @@ def with_threads(events, ticks, mirrors, live):
         with writing() as n:
             cluster.call("probe", "write", NAME, n)
 
+    def add(_):
+        if os.path.exists("adding"):
+            with adding() as call:
+                cluster.call(*call)
+
     def ping(_):
         n = next(numbers)
         with contextlib.closing(cluster.events(PING)) as pings:
@@ -186,7 +204,7 @@ def with_threads(events, ticks, mirrors, live):
 
     steps = dict.fromkeys(HOLDERS, hold)
     steps.update(wait=wait, consume=consume, call=lambda _: cluster.call("counter", "inc"), migrating=lambda _: cluster.call("rows", "add"))
-    steps.update(worker=worker, gate=gate, query=query, write=write, ping=ping)
+    steps.update(worker=worker, gate=gate, query=query, write=write, add=add, ping=ping)
     if mirrors:
         steps.update({"mirror": lambda _: read_pair(mirrors[0]), "own-write": own_write})
     if live:
@@ -274,6 +292,11 @@ async def with_tasks(events, ticks, mirrors, live):
         with writing() as n:
             await cluster.acall("probe", "write", NAME, n)
 
+    async def add(_):
+        if os.path.exists("adding"):
+            with adding() as call:
+                await cluster.acall(*call)
+
     async def ping(_):
         n = next(numbers)
         with contextlib.closing(cluster.events(PING)) as pings:
@@ -326,7 +349,7 @@ async def with_tasks(events, ticks, mirrors, live):
 
     steps = dict.fromkeys(HOLDERS, hold)
     steps.update(wait=wait, consume=consume, call=lambda _: cluster.acall("counter", "inc"), migrating=lambda _: cluster.acall("rows", "add"))
-    steps.update(worker=worker, gate=gate, query=query, write=write, ping=ping, cancelled=cancelled)
+    steps.update(worker=worker, gate=gate, query=query, write=write, add=add, ping=ping, cancelled=cancelled)
     if mirrors:
         steps.update({"mirror": mirror, "own-write": own_write})
     if live:

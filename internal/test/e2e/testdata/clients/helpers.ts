@@ -54,7 +54,8 @@ function holder(lease: string, seconds: (waited: number) => number): Promise<voi
 
 function consume(queue: Queue, signal: AbortSignal): Promise<void> {
   return queue.consume(async (job) => {
-    const value = job.value as { n: number; seconds: number; fails: boolean }, lease = `job-${value.n}`;
+    const value = job.value as { n: number | string; seconds: number; fails: boolean; due?: number }, lease = `job-${value.n}`;
+    if (value.due) record("due", lease, 0, value.due);
     await keep(lease, job.receipt, job.signal, value.seconds, job.tries);
     if (job.signal.aborted) {
       record("lost", lease, job.receipt); // after a pause, reading job.signal may be what notices it
@@ -85,6 +86,14 @@ async function write(n: number): Promise<void> {
   } catch (e) {
     record(e instanceof SyncshError && e.happened === false ? "refused" : "unknown", name, n, e);
   }
+}
+
+async function add(i: number): Promise<void> {
+  if (!existsSync("adding")) return;
+  const n = `${name}-${Math.floor(i / 3)}`, began = Date.now() / 1000;
+  const value = { n, seconds: 0.1, fails: i % 7 === 0, due: began + random() * pace };
+  await cluster.call(`jobs_${name}`, "add", [value, { key: `job-${n}`, at: value.due, replace: i % 2 === 0 }]);
+  record("added", `job-${n}`, 0, began);
 }
 
 async function ping(n: number): Promise<void> {
@@ -161,6 +170,7 @@ await Promise.all([
   loop("gate", () => lock.hold(`gate-${name}`, () => record("passed", "gate", 0), { ttl })),
   loop("query", query),
   counted("write", write),
+  counted("add", add),
   counted("ping", ping),
   counted("cancelled", cancelledHold),
   holder("shared", () => random() / 5),

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"time"
 
 	"github.com/syncsh/syncsh/client"
@@ -23,6 +24,7 @@ func startSteady() {
 	loop("watch", watch)
 	loop("query", query)
 	counted("write", write)
+	counted("add", add)
 	counted("ping", ping)
 	counted("cancelled", cancelledHold)
 }
@@ -85,6 +87,20 @@ func write(random *rand.Rand, n int64) error {
 		record("refused", name, n, err)
 	}
 	return nil
+}
+
+func add(random *rand.Rand, i int64) error {
+	if _, err := os.Stat("adding"); err != nil {
+		return nil
+	}
+	n, began := fmt.Sprint(name, "-", i/3), unixSeconds(time.Now())
+	due := began + random.Float64()*pace.Seconds()
+	value := map[string]any{"n": n, "seconds": 0.1, "fails": i%7 == 0, "due": due}
+	_, err := c.Call(ctx, "jobs_"+name, "add", value, map[string]any{"key": "job-" + n, "at": due, "replace": i%2 == 0})
+	if err == nil {
+		record("added", "job-"+n, 0, began)
+	}
+	return err
 }
 
 func ping(_ *rand.Rand, n int64) error {
