@@ -68,7 +68,9 @@ func (c *Console) dotCandidates(text string) (word string, out []string) {
 	case "FILE":
 		files, _ := filepath.Glob(arg + "*")
 		return arg, files
-	case "CALL", "EXPR", "EXPR [FIELD...]", "[PERIOD] EXPR":
+	case "EXPR [FIELD...]":
+		return shell.Completer{Session: c.Session, Cluster: c.node}.TableCandidates(arg)
+	case "CALL", "EXPR", "[PERIOD] EXPR":
 		return c.candidates("return " + arg)
 	}
 	return arg, nil

@@ -39,7 +39,7 @@ func TestTableKeepsKeysAndChosenColumns(t *testing.T) {
 		{`{parcel0000000001 = {a = "waits", b = "x"}}`, "KEY               a\nparcel0000000001  waits\n(1 row, 2 of 3 columns; .page shows more)"},
 		{`{["` + key + `"] = {a = 1}} a`, "KEY                          a\n" + key + "  1\n(1 row)"},
 		{`r b a`, "KEY  b  a\n  1  2  1\n(1 row)"},
-		{`nil or r b, absent -- why`, "KEY  b  absent\n  1  2\n(1 row)"},
+		{`nil or r b, absent -- why`, "KEY  b  absent\n  1  2\n(1 row)\nno row shown has the field absent"},
 		{`r KEY "c d" 1`, "KEY  c d  1\n  1    3  4\n(1 row)"},
 	} {
 		err := s.Table(t.Context(), "input", 1, c.src)
@@ -114,7 +114,7 @@ func TestTableOfNestedFieldsRangesAndPairs(t *testing.T) {
 	s, table := quakesSession(t, nil)
 	const last = `table.range(quakes.all, {from = "q299", reverse = true})`
 	for argument, want := range map[string]string{
-		last + ` properties.mag, at[2] at.x.y`:    "KEY   properties.mag  at[2]  at.x.y\nq300               3   -300\nq299            2.99   -299\n(2 rows)",
+		last + ` properties.mag, at[2] at.x.y`:    "KEY   properties.mag  at[2]  at.x.y\nq300               3   -300\nq299            2.99   -299\n(2 rows)\nno row shown has the field at.x.y",
 		`table.range({b = 1, a = 2})`:             "KEY  VALUE\na        2\nb        1\n(2 rows)",
 		`table.range(quakes.all, {prefix = "x"})`: "(0 rows)",
 		`{{["a b"] = {c = 1}}} KEY "a b".c`:       "KEY  [\"a b\"].c\n  1          1\n(1 row)",

@@ -9,8 +9,11 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/luatoken"
 )
 
-// keyHeading names the first column of .table.
-const keyHeading = "KEY"
+// These name the first column of .table, and that of the values that are not records.
+const (
+	keyHeading   = "KEY"
+	valueHeading = "VALUE"
+)
 
 // A column is the path of a field in a record, such as properties.mag. It has at least one key.
 type column []lua.LValue
@@ -39,20 +42,25 @@ func (c column) in(record lua.LValue) lua.LValue {
 type selection struct {
 	columns []column // nil for all
 	star    bool     // all were requested with *
+
+	criteria Criteria
 }
 
-func (s selection) isEmpty() bool { return s.columns == nil && !s.star }
+func (s selection) isEmpty() bool { return s.columns == nil && !s.star && !s.searches() }
+
+func (s selection) searches() bool { return s.criteria != Criteria{} }
 
 // wantsRecords reports whether only fields of records are selected, which a pair {key, value} can't have.
 func (s selection) wantsRecords() bool {
 	isPosition := func(c column) bool { return c[0].Type() == lua.LTNumber }
-	return s.star || len(s.columns) > 0 && !slices.ContainsFunc(s.columns, isPosition)
+	return !s.isEmpty() && !slices.ContainsFunc(s.columns, isPosition)
 }
 
 // IsTableArgument reports whether text is a valid argument of .table.
 func IsTableArgument(text string) bool {
+	text, _, err := cutCriteria(text)
 	expression, _ := cutSelection(text)
-	return HasCode(expression) && IsExpression(expression)
+	return err == nil && HasCode(expression) && IsExpression(expression)
 }
 
 // cutSelection splits the argument of .table into the longest expression, and * or the fields after it.
@@ -108,4 +116,15 @@ func (s selection) project(v lua.LValue) lua.LValue {
 		}
 	}
 	return record
+}
+
+// absentFrom returns a warning for each selected field that none of the rows has.
+func (s selection) absentFrom(rows []row) (warnings []string) {
+	for _, c := range s.columns {
+		has := func(r row) bool { return c.in(r.value) != lua.LNil }
+		if len(rows) > 0 && !slices.ContainsFunc(rows, has) {
+			warnings = append(warnings, "no row shown has the field "+harmless(keyText(c[0])+pathText(c[1:])))
+		}
+	}
+	return warnings
 }

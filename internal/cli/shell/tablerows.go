@@ -19,7 +19,9 @@ type row struct{ key, value lua.LValue }
 type listing struct {
 	rows  []row
 	total int         // the number of rows in the source, or uncounted
-	table *lua.LTable // the source, unless the rows are those of a range or of a list of pairs
+	table *lua.LTable // the source, unless the rows are those of a range, a list of pairs or a search
+
+	warnings []string // of a search
 
 	// readAll is set if the source is in the state, and has more rows. It reads them anew.
 	readAll func(l *lua.LState) (listing, error)
@@ -157,22 +159,27 @@ type stateRange struct {
 // terminal shows at first, and does not keep the node's cursor waiting for the rest.
 func listRange(l *lua.LState, step lua.LValue, paged stateRange) (listing, error) {
 	var list listing
-	for {
-		entry, err := Call(l, step)
-		if err != nil {
-			return listing{}, err
-		}
-		if len(entry) < 2 || entry[0] == lua.LNil {
-			list.total = len(list.rows)
-			return list, nil
-		}
+	err := eachOfRange(l, step, func(r row) bool {
 		if step == paged.step && len(list.rows) == tableRowsMax {
 			paged.cursor.Close()
 			list.total = uncounted
 			list.readAll = paged.list
-			return list, nil
+			return false
 		}
-		list.rows = append(list.rows, row{entry[0], entry[1]})
+		list.rows = append(list.rows, r)
+		list.total++
+		return true
+	})
+	return list, err
+}
+
+// eachOfRange passes the entries that step returns to yield, until that returns false.
+func eachOfRange(l *lua.LState, step lua.LValue, yield func(row) bool) error {
+	for {
+		entry, err := Call(l, step)
+		if err != nil || len(entry) < 2 || entry[0] == lua.LNil || !yield(row{entry[0], entry[1]}) {
+			return err
+		}
 	}
 }
 

@@ -1,0 +1,78 @@
+package shell
+
+// This file converts between text and the values of requests, for a caller without a Session.
+
+import (
+	"errors"
+
+	lua "github.com/yuin/gopher-lua"
+	"github.com/yuin/gopher-lua/ast"
+
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/luacode"
+)
+
+var errNoLiteral = errors.New(`expected a Lua value, such as "text", 5, true or {a = 1}`)
+
+// ParseValue encodes a Lua constant. It runs no code.
+func ParseValue(text string) (encoded []byte, err error) {
+	ret := parseExpression(text)
+	if ret == nil {
+		return nil, errNoLiteral
+	}
+	return encodeLiteral(ret.Exprs[0])
+}
+
+// ParseValues is like ParseValue for a list with commas, which may be empty.
+func ParseValues(text string) (encoded [][]byte, err error) {
+	ret := parseExpression("f(" + text + "\n)")
+	if ret == nil {
+		return nil, errNoLiteral
+	}
+	call, ok := ret.Exprs[0].(*ast.FuncCallExpr)
+	if !ok || dottedName(call.Func) != "f" {
+		return nil, errNoLiteral
+	}
+	for _, arg := range call.Args {
+		value, err := encodeLiteral(arg)
+		if err != nil {
+			return nil, err
+		}
+		encoded = append(encoded, value)
+	}
+	return encoded, nil
+}
+
+func encodeLiteral(e ast.Expr) ([]byte, error) {
+	v, ok := literal(e, 0)
+	if !ok {
+		return nil, errNoLiteral
+	}
+	// The compiler rejects integers that would lose precision.
+	_, err := luacode.Compile([]ast.Stmt{&ast.ReturnStmt{Exprs: []ast.Expr{e}}}, nil, "value", &dialect)
+	if invalid, ok := errors.AsType[*luacode.Error](err); ok {
+		return nil, errors.New(invalid.Text)
+	}
+	return encoder{}.value(nil, v, "the value", 0)
+}
+
+// PathText formats a path in an object's state, such as shop.orders[5].
+func PathText(object string, path command.Path) (string, error) {
+	keys := make([]lua.LValue, len(path))
+	for i, key := range path {
+		var err error
+		if keys[i], err = decodeOne(key); err != nil {
+			return "", err
+		}
+	}
+	return harmless(object + pathText(keys)), nil
+}
+
+// DryRunText formats the response to a dry run as .explain does.
+func DryRunText(r command.Result) (string, error) {
+	x, err := explained(r)
+	if err != nil {
+		return "", err
+	}
+	return x.text(), nil
+}

@@ -1,0 +1,250 @@
+package shell
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	lua "github.com/yuin/gopher-lua"
+
+	"github.com/syncsh/syncsh/internal/cli/scan"
+	"github.com/syncsh/syncsh/internal/cli/tty"
+	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/command"
+)
+
+// Criteria choose and order the entries of a table. Filter and Sort are Lua expressions over a record's
+// fields, KEY and VALUE. They can reach nothing else, so they need not be trusted. Either may be empty.
+type Criteria struct {
+	Filter     string
+	Sort       string
+	Descending bool
+}
+
+// A Search finds the entries that meet Criteria, for the console and for .table. One goroutine adds the
+// entries, and any may call Result.
+type Search struct {
+	filter, sort *recordExpr // nil if there is none
+	descending   bool
+	bytesMax     int
+
+	mu     sync.Mutex
+	result SearchResult // its Matches are in order only after trim
+	limit  int          // the matches to keep; 0 for all
+	bytes  int          // of the matches
+	worst  *Match       // the last match, once limit is reached
+}
+
+// A Match is an entry that a Search has found.
+type Match struct {
+	command.Entry     // its Value is nil if it is a table that is larger than a page
+	Size          int // the entries of such a table
+
+	order lua.LValue // the value of Criteria.Sort
+}
+
+// A SearchResult is what a Search has found so far.
+type SearchResult struct {
+	Matches  []*Match // the first matches, in order
+	Matched  int      // all matches
+	Searched int
+	// Failed counts the entries for which an expression failed. They are no matches.
+	Failed     int
+	FirstError string
+	// Absent lists the fields that the criteria name, but no entry had.
+	Absent []string
+}
+
+// NewSearch returns a search that keeps the first limit matches, or fewer if they exceed bytesMax. A limit
+// of 0 keeps all. It stops when ctx is done.
+func NewSearch(ctx context.Context, c Criteria, limit, bytesMax int) (s *Search, err error) {
+	s = &Search{descending: c.Descending, limit: limit, bytesMax: bytesMax}
+	if c.Filter != "" {
+		if s.filter, err = compileRecordExpr(ctx, "filter", c.Filter); err != nil {
+			return nil, err
+		}
+	}
+	if c.Sort == "" {
+		return s, nil
+	}
+	if _, isConstant := constantKey(c.Sort); isConstant {
+		return nil, &UsageError{fmt.Sprintf("a constant gives no order; sort by %s[%s]", valueHeading, c.Sort)}
+	}
+	s.sort, err = compileRecordExpr(ctx, "order", c.Sort)
+	return s, err
+}
+
+// Scan searches the table at a path, of which page is the first page for scan.All. It holds one page at a time.
+func (s *Search) Scan(ctx context.Context, c *scan.Cursor, path command.Path, page command.TablePage) error {
+	return c.Each(path, page, func(e command.Entry) error {
+		if e.Value == nil {
+			return s.addLarge(c, path, e.Key)
+		}
+		s.add(Match{Entry: e}, e.Value)
+		return ctx.Err()
+	})
+}
+
+var errLargeRecord = errors.New("the record is too large to search")
+
+// addLarge searches a record that is larger than a page, by reading only the fields that are needed.
+func (s *Search) addLarge(c *scan.Cursor, path command.Path, key []byte) error {
+	path = path.With(key)
+	head, err := c.Page(command.PageQuery{Path: path})
+	if err != nil {
+		return err
+	}
+	var fields []recordField
+	for _, e := range s.expressions() {
+		if e.usesValue {
+			s.fail(key, errLargeRecord)
+			return nil
+		}
+		fields = append(fields, e.fields...)
+	}
+	var needed []byte
+	count := 0
+	for _, f := range fields {
+		page, err := c.Page(scan.All(path.With(f.key)))
+		switch {
+		case err != nil:
+			return err
+		case page.More || len(needed) > scan.PageBytes:
+			s.fail(key, errLargeRecord)
+			return nil
+		case bytes.Equal(page.Scalar, codec.AppendNil(nil)):
+			continue
+		}
+		needed, _ = c.AppendFrom(append(needed, f.key...), nil, page) // the page is complete, so this sends no query
+		count++
+	}
+	s.add(Match{Entry: command.Entry{Key: key}, Size: head.Size}, append(codec.AppendMapLen(nil, count), needed...))
+	return nil
+}
+
+func (s *Search) expressions() []*recordExpr {
+	return slices.DeleteFunc([]*recordExpr{s.filter, s.sort}, func(e *recordExpr) bool { return e == nil })
+}
+
+// add keeps m if the record meets the criteria.
+func (s *Search) add(m Match, record []byte) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	matches, err := s.evaluate(&m, record)
+	s.count(m.Key, err)
+	if !matches {
+		return
+	}
+	s.result.Matched++
+	if s.worst != nil && s.compare(&m, s.worst) >= 0 {
+		return
+	}
+	kept := &Match{Entry: command.Entry{Key: bytes.Clone(m.Key), Value: bytes.Clone(m.Value)}, Size: m.Size, order: m.order} // or it would retain its page
+	s.result.Matches = append(s.result.Matches, kept)
+	s.bytes += kept.bytes()
+	if s.limit > 0 && (len(s.result.Matches) >= 2*s.limit || s.bytes >= 2*s.bytesMax) {
+		s.trim()
+	}
+}
+
+// evaluate reports whether a record passes the filter, and if so sets m.order.
+func (s *Search) evaluate(m *Match, record []byte) (matches bool, err error) {
+	if s.filter != nil {
+		if v, err := s.filter.evaluate(m.Key, record); err != nil || !lua.LVAsBool(v) {
+			return false, err
+		}
+	}
+	m.order = lua.LNil
+	if s.sort != nil {
+		if m.order, err = s.sort.evaluate(m.Key, record); err != nil {
+			return false, err
+		}
+	}
+	if keyRank(m.order) == rankNoKey { // tables have no order
+		m.order = lua.LNil
+	}
+	return true, nil
+}
+
+// fail counts an entry that can't be searched.
+func (s *Search) fail(key []byte, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.count(key, err)
+}
+
+func (s *Search) count(key []byte, err error) {
+	s.result.Searched++
+	if err == nil {
+		return
+	}
+	if s.result.Failed++; s.result.Failed == 1 {
+		text, _ := ValueText(key, explainTextMax)
+		s.result.FirstError = fmt.Sprintf("at key %s: %v", harmless(text), err)
+	}
+}
+
+func (m *Match) bytes() int {
+	text, _ := m.order.(lua.LString)
+	return len(m.Key) + len(m.Value) + len(text)
+}
+
+// compare orders values as keys are. Nil comes last in either direction.
+func (s *Search) compare(a, b *Match) int {
+	switch {
+	case a.order == lua.LNil || b.order == lua.LNil:
+		return keyRank(a.order) - keyRank(b.order)
+	case s.descending:
+		return compareKeys(b.order, a.order)
+	}
+	return compareKeys(a.order, b.order)
+}
+
+// trim sorts the matches, and drops those beyond the limits. Equal ones stay in the order of the table.
+func (s *Search) trim() {
+	matches := s.result.Matches
+	slices.SortStableFunc(matches, s.compare)
+	if s.limit == 0 {
+		return
+	}
+	for len(matches) > s.limit || len(matches) > 1 && s.bytes > s.bytesMax {
+		last := len(matches) - 1
+		s.bytes -= matches[last].bytes()
+		matches = slices.Delete(matches, last, last+1)
+		s.limit = min(s.limit, last) // a later match must not take the place of a better one that was dropped
+		s.worst = matches[last-1]
+	}
+	s.result.Matches = matches
+}
+
+// Result returns what has been found so far.
+func (s *Search) Result() SearchResult {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.trim()
+	result := s.result
+	result.Matches = slices.Clone(result.Matches)
+	for _, e := range s.expressions() {
+		evaluated := result.Matched > 0 || e == s.filter && result.Searched > 0
+		for _, f := range e.fields {
+			if evaluated && !f.found && !slices.Contains(result.Absent, f.name) {
+				result.Absent = append(result.Absent, f.name)
+			}
+		}
+	}
+	return result
+}
+
+// Warnings returns the reasons why a result may lack what the user is looking for.
+func (r SearchResult) Warnings() (lines []string) {
+	if r.Failed > 0 {
+		lines = append(lines, fmt.Sprintf("left out %s for which the expression failed, first %s", tty.Count(r.Failed, "row"), r.FirstError))
+	}
+	for _, name := range r.Absent {
+		lines = append(lines, "no row has the field "+name)
+	}
+	return lines
+}
