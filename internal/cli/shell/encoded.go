@@ -5,7 +5,6 @@ package shell
 import (
 	"errors"
 
-	lua "github.com/yuin/gopher-lua"
 	"github.com/yuin/gopher-lua/ast"
 
 	"github.com/syncsh/syncsh/internal/command"
@@ -54,18 +53,6 @@ func encodeLiteral(e ast.Expr) ([]byte, error) {
 		return nil, errors.New(invalid.Text)
 	}
 	return encoder{}.value(nil, v, "the value", 0)
-}
-
-// PathText formats a path in an object's state, such as shop.orders[5].
-func PathText(object string, path command.Path) (string, error) {
-	keys := make([]lua.LValue, len(path))
-	for i, key := range path {
-		var err error
-		if keys[i], err = decodeOne(key); err != nil {
-			return "", err
-		}
-	}
-	return harmless(object + pathText(keys)), nil
 }
 
 // DryRunText formats the response to a dry run as .explain does.

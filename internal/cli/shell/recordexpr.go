@@ -34,7 +34,8 @@ const (
 type recordExpr struct {
 	lua      *lua.LState
 	function *lua.LFunction
-	steps    int // what is left of the budget
+	guard    *lua.LFunction // calls function
+	steps    int            // what is left of the budget
 
 	fields []recordField
 	// The expression uses KEY, or VALUE.
@@ -57,7 +58,7 @@ func compileRecordExpr(ctx context.Context, what, source string) (*recordExpr, e
 	if ret == nil {
 		return nil, &UsageError{fmt.Sprintf(`the %s is not a Lua expression; the operators are == ~= < <= > >= and or not, as in status == "late" and total > 5000`, what)}
 	}
-	e := &recordExpr{lua: newRecordState()}
+	e := &recordExpr{lua: newRecordState(), guard: untraced}
 	if err := e.bind(ret.Exprs[0]); err != nil {
 		return nil, &UsageError{fmt.Sprintf("the %s can't %v", what, err)}
 	}
@@ -201,12 +202,22 @@ func (e *recordExpr) evaluate(key, record []byte) (lua.LValue, error) {
 	}
 	e.steps = recordSteps + len(record)
 	defer e.lua.SetTop(0)
-	Return(e.lua, untraced, e.function)
+	Return(e.lua, e.guard, e.function)
 	if err := luacode.PCall(e.lua, 1, 1, nil); err != nil {
+		e.guard = unworded // only the first error is shown, and a million may follow
 		return nil, recordError{err, e.steps < 0}
 	}
 	return e.lua.Get(-1), nil
 }
+
+// unworded is like untraced, but takes no time to improve an error's message.
+var unworded = goFunction(func(l *lua.LState) int {
+	l.Panic = func(l *lua.LState) {
+		panic(&lua.ApiError{Type: lua.ApiErrorRun, Object: l.Get(-1), StackTrace: "none"})
+	}
+	l.Call(0, 1)
+	return 1
+})
 
 func (e *recordExpr) setFields(record []byte) error {
 	for _, f := range e.fields {

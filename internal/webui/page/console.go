@@ -1,10 +1,13 @@
 package page
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,7 +21,7 @@ import (
 const (
 	// lookTimeout limits a request that a page repeats, since a node may be unreachable.
 	lookTimeout = 3 * time.Second
-	// pagesMax limits the open pages. Opening another one closes the oldest.
+	// pagesMax limits the open pages. Opening another one closes the one that has been silent longest.
 	pagesMax = 8
 	// idleMax is how long a page may be silent before its code is stopped. An open page polls
 	// several times a second, or once a second in the background.
@@ -27,29 +30,38 @@ const (
 
 // A Console serves the pages for a real cluster, with the permissions of its client.
 type Console struct {
-	// Timeout limits each call at the prompt; zero means the default. Set it before use.
+	// The exported fields must be set before use.
+
+	// Timeout limits each call; zero means the default.
 	Timeout time.Duration
+	// UndoFlags ends the command that takes an edit back. It is shell syntax.
+	UndoFlags string
+	// Blame, if not nil, finds the calls that changed a path in Lua notation.
+	Blame func(ctx context.Context, path string) (Blame, error)
 
 	client      *client.Client
 	idleMax     time.Duration
 	lookTimeout time.Duration
 	monitor     monitor
 	catalog     catalog
+	permissions permissions
+	replaying   chan struct{} // admits one Blame at a time, since each holds a whole state
+	lastRequest atomic.Int64  // in Unix seconds
+
+	stopSampling context.CancelFunc // nil until the first page is opened
+	sampling     sync.WaitGroup
 
 	mu    sync.Mutex
 	pages map[int]*tab
 	last  int
 }
 
-type tab struct {
-	*play.Prompt
-	idle      *time.Timer
-	refreshed atomic.Int64 // when the objects were last read for completion, in Unix seconds
-}
-
 // NewConsole returns a Console, which the caller must close.
 func NewConsole(c *client.Client) *Console {
-	return &Console{client: c, idleMax: idleMax, lookTimeout: lookTimeout, pages: map[int]*tab{}}
+	return &Console{
+		UndoFlags: "--data DIR", client: c, idleMax: idleMax, lookTimeout: lookTimeout,
+		replaying: make(chan struct{}, 1), pages: map[int]*tab{},
+	}
 }
 
 // Close stops the code running in all pages.
@@ -57,12 +69,16 @@ func (c *Console) Close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, p := range c.pages {
-		p.Close()
+		p.close()
 	}
 	clear(c.pages)
+	if c.stopSampling != nil {
+		c.stopSampling()
+	}
+	c.sampling.Wait()
 }
 
-// consoleRequest is a message from console.js.
+// consoleRequest is a message from the scripts in the directory console.
 type consoleRequest struct {
 	Op    string `json:"op"`    // see Console.answer and Console.view for the operations
 	World int    `json:"world"` // identifies the page
@@ -71,8 +87,14 @@ type consoleRequest struct {
 	Name    string       `json:"name"`  // object or script name
 	Skip    int          `json:"skip"`  // objects on earlier pages
 	Base    string       `json:"base"`  // review.Base of the deploy that the user confirmed
-	After   string       `json:"after"` // timerList.Next of the previous page
+	After   string       `json:"after"` // the field Next of the previous page of timers or jobs
+	Method  string       `json:"method"`
+	State   string       `json:"state"` // of jobs
+	At      location     `json:"at"`
 	Records recordsQuery `json:"records"`
+	Search  searchQuery  `json:"search"`
+	Call    call         `json:"call"`
+	Edit    edit         `json:"edit"`
 }
 
 // consoleAnswer is the response to a consoleRequest.
@@ -85,7 +107,8 @@ type consoleAnswer struct {
 	// View is the result of Console.view. If that failed, Problem is shown in its place.
 	View    any    `json:"view,omitempty"`
 	Problem string `json:"problem,omitempty"`
-	Denied  bool   `json:"denied,omitempty"` // the problem is a missing permission, so the page stops polling
+	Denied  bool   `json:"denied,omitempty"`  // the problem is a missing permission, so the page stops polling
+	Unknown bool   `json:"unknown,omitempty"` // despite the problem, the change may have happened
 }
 
 // Ask implements the Asked interface.
@@ -110,10 +133,15 @@ func (c *Console) answer(ctx context.Context, r *consoleRequest, a *consoleAnswe
 	if r.Op == "new" {
 		r.World = c.open()
 		c.monitor.forgetDenial() // the user's permissions may have changed
+		c.permissions.forget()
 		c.catalog.forget()
 	}
+	c.lastRequest.Store(time.Now().Unix())
 	c.mu.Lock()
 	p := c.pages[r.World]
+	if p != nil {
+		p.used = time.Now()
+	}
 	c.mu.Unlock()
 	if p == nil {
 		return errors.New("elsewhere")
@@ -126,15 +154,20 @@ func (c *Console) answer(ctx context.Context, r *consoleRequest, a *consoleAnswe
 		ctx, cancel := context.WithTimeout(ctx, c.lookTimeout)
 		defer cancel()
 		var err error
-		a.Status, err = c.monitor.look(ctx, c.client)
+		if a.Status, err = c.monitor.look(ctx, c.client); err != nil {
+			return err
+		}
+		a.Status.MayDeploy, _ = c.mayDeploy(ctx) // on failure, the next poll tries again
+		a.Status.HasHistory = c.Blame != nil
 		a.Lines = p.Take()
-		return err
 	case "input":
 		p.Input(r.Text)
 	case "interrupt":
 		p.Interrupt()
 	case "leave":
-		p.Abandon()
+		p.abandon()
+	case "stop":
+		p.stopJob()
 	case "hint":
 		if now := time.Now().Unix(); p.refreshed.Swap(now) != now {
 			ctx, cancel := context.WithTimeout(ctx, shell.CompleteTimeout)
@@ -146,8 +179,9 @@ func (c *Console) answer(ctx context.Context, r *consoleRequest, a *consoleAnswe
 	default:
 		view, err := c.view(ctx, p, r)
 		if err != nil {
-			a.Problem = tty.Harmless(shell.ErrorText(err, false) + shell.DeployPlace(err))
+			a.Problem = tty.Harmless(play.WithoutREPLAdvice(shell.ErrorText(err, false)) + shell.DeployPlace(err))
 			a.Denied = denied(err)
+			_, a.Unknown = errors.AsType[unknownOutcome](err)
 			return nil
 		}
 		a.View = view
@@ -159,6 +193,8 @@ func (c *Console) answer(ctx context.Context, r *consoleRequest, a *consoleAnswe
 func (c *Console) view(ctx context.Context, p *tab, r *consoleRequest) (any, error) {
 	look, cancel := context.WithTimeout(ctx, c.lookTimeout)
 	defer cancel()
+	act, cancelAct := context.WithTimeout(ctx, cmp.Or(c.Timeout, client.DefaultTimeout))
+	defer cancelAct()
 	switch r.Op {
 	case "objects":
 		return c.catalog.search(look, c.client, r.Text, r.Skip)
@@ -166,6 +202,24 @@ func (c *Console) view(ctx context.Context, p *tab, r *consoleRequest) (any, err
 		return c.catalog.source(look, c.client, r.Name)
 	case "records":
 		return c.records(look, r.Records)
+	case "about":
+		return c.catalog.about(look, c.client, r.Name)
+	case "search":
+		return c.search(act, p, r.Search)
+	case "draft":
+		return c.draft(act, r.At)
+	case "edit":
+		return c.edit(act, r.Edit)
+	case "blame":
+		return c.blame(ctx, p, r.At)
+	case "methods":
+		return c.methods(look, r.Name, r.Method)
+	case "call":
+		return c.call(act, r.Call)
+	case "jobs":
+		return c.jobs(look, r.Name, r.State, r.After)
+	case "trend":
+		return c.monitor.samples(), nil
 	case "timers":
 		return c.timers(look, r.Name, r.After)
 	case "review":
@@ -183,12 +237,19 @@ func (c *Console) view(ctx context.Context, p *tab, r *consoleRequest) (any, err
 func (c *Console) open() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if len(c.pages) >= pagesMax {
+		id := slices.MinFunc(slices.Collect(maps.Keys(c.pages)), func(a, b int) int { return c.pages[a].used.Compare(c.pages[b].used) })
+		go c.pages[id].close()
+		delete(c.pages, id)
+	}
 	c.last++
-	p := play.NewPrompt(c.client, shell.Config{Timeout: c.Timeout}, nil)
-	c.pages[c.last] = &tab{Prompt: p, idle: time.AfterFunc(c.idleMax, p.Abandon)}
-	if old := c.pages[c.last-pagesMax]; old != nil {
-		delete(c.pages, c.last-pagesMax)
-		go old.Close()
+	p := &tab{Prompt: play.NewPrompt(c.client, shell.Config{Timeout: c.Timeout}, nil), used: time.Now()}
+	p.idle = time.AfterFunc(c.idleMax, p.abandon)
+	c.pages[c.last] = p
+	if c.stopSampling == nil {
+		var ctx context.Context
+		ctx, c.stopSampling = context.WithCancel(context.Background())
+		c.sampling.Go(func() { c.keepSampling(ctx) })
 	}
 	return c.last
 }

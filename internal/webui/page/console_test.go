@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -45,6 +46,21 @@ function Shop.replicated:ship(id) self.orders[id].state = "shipped" end
 function Shop.replicated:put(key, value) self[key] = copy(value) end
 function Shop.replicated:fail(why) error(why, 0) end
 function Shop.replicated:later(seconds, method, arg) after(seconds, method, arg) end
+
+--- Returns a part of an order's price.
+---@param id integer
+---@param cents number at most the price
+---@param reason "damaged"|"late"
+---@param note? string
+---@return number left
+function Shop.replicated:refund(id, cents, reason, note)
+  local order = self.orders[id]
+  order.cents = order.cents - cents
+  order.refund = {reason = reason, note = note, by = select(2, caller())}
+  return order.cents
+end
+
+function Shop.query:count() return self.placed end
 `
 
 func must[T any](v T, err error) T {
@@ -114,10 +130,7 @@ func requestView[T any](t *testing.T, c *Console, r consoleRequest) (view T, err
 // shopRecords reads one page of rows from the table at the given path in the shop object.
 func shopRecords(t *testing.T, c *Console, q recordsQuery, path ...string) records {
 	t.Helper()
-	q.Object = "shop"
-	for _, name := range path {
-		q.Path = q.Path.With(codec.AppendString(nil, name))
-	}
+	q.location = location{"shop", path}
 	r, problem := requestView[records](t, c, consoleRequest{Op: "records", Records: q})
 	if problem != "" {
 		t.Fatal(problem)
@@ -157,7 +170,7 @@ func TestRecordsOfALargeTable(t *testing.T) {
 	if orders := root.Rows[0].Value; root.formatRange() != "orders..placed" || orders.Size != n || orders.Text != "" {
 		t.Errorf("the object: %s, orders is %+v", root.formatRange(), orders)
 	}
-	number := func(i int) []byte { return codec.AppendInt(nil, int64(i)) }
+	number := strconv.Itoa
 	for _, step := range []struct {
 		q    recordsQuery
 		want string
@@ -197,9 +210,7 @@ func TestRecordsOfUnusualTables(t *testing.T) {
 
 	var got []string
 	for _, r := range shopRecords(t, c, recordsQuery{}, "keys").Rows {
-		q := recordsQuery{Object: "shop", Path: command.Path{codec.AppendString(nil, "keys"), r.Key}}
-		opened, _ := requestView[records](t, c, consoleRequest{Op: "records", Records: q})
-		got = append(got, r.Label+"="+opened.Value.Text)
+		got = append(got, r.Label+"="+shopRecords(t, c, recordsQuery{}, "keys", r.Key).Value.Text)
 	}
 	if want := []string{`true=1`, `5=2`, `""=7`, `"5"=3`, `"a b"=4`, `"true"=5`, `"\255\000"=6`}; !slices.Equal(got, want) {
 		t.Errorf("keys: got %v, want %v", got, want)
@@ -300,7 +311,7 @@ func TestConsoleWithOneMethod(t *testing.T) {
 	if l, problem := requestView[objectList](t, c, consoleRequest{Op: "objects"}); l.Matches != 1 {
 		t.Error(l, problem)
 	}
-	for _, r := range []consoleRequest{{Op: "records", Records: recordsQuery{Object: "shop"}}, {Op: "timers", Name: "shop"}} {
+	for _, r := range []consoleRequest{{Op: "records", Records: recordsQuery{location: location{Object: "shop"}}}, {Op: "timers", Name: "shop"}} {
 		if _, problem := requestView[any](t, c, r); !strings.Contains(problem, "anna may not read the state of shop") {
 			t.Errorf("%s: %q", r.Op, problem)
 		}

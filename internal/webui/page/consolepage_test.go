@@ -37,6 +37,7 @@ func (b *browser) awaitText(id, text string) {
 // fill replaces the text of an input field.
 func (b *browser) fill(id, text string) {
 	b.t.Helper()
+	b.awaitTrue(fmt.Sprintf(`$(%q).checkVisibility()`, id))
 	b.click(fmt.Sprintf(`$(%q)`, id))
 	b.eval(fmt.Sprintf(`$(%q).select()`, id))
 	b.typeText(text)
@@ -109,6 +110,14 @@ func TestConsole(t *testing.T) {
 			b.fill("seek", "777")
 			b.clickButton("rows", "777")
 			b.awaitText("rows", "customer\t\"Chidi Okafor\"")
+			b.clickButton("tools", "Edit")
+			b.awaitText("change-title", "Edit shop.orders[777]")
+			b.checkFitsWindow(screen.name + "-edit")
+			b.clickButton("change", "Cancel")
+			b.clickButton("parts", "Methods")
+			b.clickButton("method-list", "refund")
+			b.awaitText("form", "Act for")
+			b.checkFitsWindow(screen.name + "-form")
 
 			must(admin.Call(t.Context(), "shop", "later", 0, "fail", "card declined"))
 			for i := range rowsPerPage + 1 {
@@ -128,6 +137,8 @@ func TestConsole(t *testing.T) {
 			b.checkFitsWindow(screen.name + "-errors")
 			b.clickButton("views", "Cluster")
 			b.awaitText("calls", "shop:ship")
+			b.awaitText("largest", "shop")
+			b.awaitText("charts", "quota")
 			b.checkFitsWindow(screen.name + "-cluster")
 
 			b.clickButton("views", "Data")
@@ -177,7 +188,7 @@ func TestConsoleShowsMarkupLiterally(t *testing.T) {
 	asText := func(id string) {
 		t.Helper()
 		b.awaitText(id, markup)
-		if got := b.eval(`document.title + document.querySelectorAll("img, main b, dialog b").length`); got != "syncsh0" {
+		if got := b.eval(`document.title + document.querySelectorAll("img, td b, pre b, h2 b, #path b").length`); got != "syncsh0" {
 			t.Errorf("%s: title and elements: %v", id, got)
 		}
 	}
@@ -187,6 +198,15 @@ func TestConsoleShowsMarkupLiterally(t *testing.T) {
 	asText("rows")
 	b.click(`$("rows").querySelector(".string button")`)
 	asText("value")
+	b.clickButton("tools", "Delete")
+	asText("change-title")
+	asText("change-report")
+	b.clickButton("change", "Cancel")
+	b.clickButton("parts", "Methods")
+	b.clickButton("method-list", "fail")
+	b.fillField("why", `"`+markup+`"`)
+	b.clickButton("form", "Call")
+	asText("result")
 	b.clickButton("parts", "Timers")
 	asText("failed")
 	asText("pending")
@@ -220,10 +240,7 @@ func TestConsoleWithFewPermissions(t *testing.T) {
 	b.awaitText("failed-note", "anna may not read all objects")
 	b.clickButton("parts", "Source")
 	b.awaitText("paper", "Shop:init")
-	b.replaceInEditor("Ann Lee", "Anna")
-	b.click(`$("deploy")`)
-	b.awaitText("said", "anna may not deploy")
-	b.clickButton("editor", "Discard")
+	b.awaitTrue(`$("source").readOnly && $("deploy").hidden && $("new").hidden`)
 	b.clickButton("views", "Timers")
 	b.awaitText("problem", "anna may not read all objects")
 	b.clickButton("views", "Errors")
@@ -264,7 +281,7 @@ end`, 1))
 	b.checkNoConsoleErrors()
 }
 
-// The console keeps updating when the leader fails, and stays open when no node responds.
+// The console keeps updating when the leader fails, ends its line in the chart, and stays open when no node responds.
 func TestConsoleLosesNodes(t *testing.T) {
 	requireBrowser(t)
 	t.Parallel()
@@ -276,7 +293,8 @@ func TestConsoleLosesNodes(t *testing.T) {
 	b := browseConsole(t, c, 1280, 720, false)
 	b.awaitText("health", "leads 3 voters, tolerating 1 failure")
 	kill := d.Commands()[slices.IndexFunc(d.Commands(), func(c repl.DotCommand) bool { return c.Name == ".kill" })]
-	if err := kill.Run(t.Context(), nil, b.await(`cluster.nodes.find(n => n.role === "leader").name`).(string)); err != nil {
+	leader := b.await(`cluster.nodes.find(n => n.role === "leader").name`).(string)
+	if err := kill.Run(t.Context(), nil, leader); err != nil {
 		t.Fatal(err)
 	}
 	b.run(`shop:fill(3)`)
@@ -284,8 +302,14 @@ func TestConsoleLosesNodes(t *testing.T) {
 	b.awaitText("health", "tolerating 0 failures")
 	b.clickButton("views", "Cluster")
 	b.awaitText("nodes", "unreachable")
+	b.awaitText("charts", leader+" –")
+	lineEnd := `Number($("charts").querySelector("path[data-name=%s]").getAttribute("d").match(/([\d.]+) [\d.]+(h0)?$/)[1])`
+	b.awaitTrue(fmt.Sprintf(lineEnd+" < plot.right", leader))
+	b.awaitTrue(`$("charts").querySelectorAll(".outage")[3].getAttribute("d")`)
+	b.saveScreenshot("dead-node.png")
 	d.Client.Close()
 	b.awaitText("health", "No node is responding")
+	b.awaitText("charts", "Calls per second\t–")
 	b.clickButton("views", "Data")
 	b.awaitTrue(`$("problem").textContent && !over`)
 	b.checkNoConsoleErrors()

@@ -2,10 +2,9 @@ package page
 
 import (
 	"maps"
+	"math"
 	"slices"
 	"strings"
-	"unicode"
-	"unicode/utf8"
 
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
@@ -16,9 +15,8 @@ import (
 const (
 	// columnsMax is the most fields that get a column each. Tables with more are not records.
 	columnsMax = 24
-	// cellBytesMax limits the text of a cell, and valueBytesMax that of a value shown alone.
-	cellBytesMax  = 200
-	valueBytesMax = 256 << 10
+	// cellBytesMax limits the text of a cell.
+	cellBytesMax = 200
 )
 
 // An entry is a row as it was read. Its Value is nil for a table that was too large to read.
@@ -29,8 +27,8 @@ type entry struct {
 
 // A grid is a list of entries, laid out for display.
 type grid struct {
-	Columns []key `json:"columns"` // the records' fields; without any, each row has one cell, its value
-	Rows    []row `json:"rows"`
+	Columns []column `json:"columns"` // the records' fields; without any, each row has one cell, its value
+	Rows    []row    `json:"rows"`
 }
 
 type row struct {
@@ -39,11 +37,20 @@ type row struct {
 	// not a record has Value instead.
 	Cells []*cell `json:"cells,omitempty"`
 	Value *cell   `json:"value,omitempty"`
+	// Expires is when a key of a kv expires, in Unix milliseconds, or 0.
+	Expires float64 `json:"expires,omitempty"`
+}
+
+type column struct {
+	key
+	Sort string `json:"sort"` // the expression that sorts by this column
 }
 
 type key struct {
-	Key   []byte `json:"key"`
-	Label string `json:"label"`
+	Key   string `json:"key"`   // see keyText
+	Label string `json:"label"` // the beginning of Key
+
+	encoded []byte
 }
 
 // A cell is a value in Lua notation.
@@ -75,9 +82,18 @@ func kindOf(encoded []byte) valueKind {
 	return kindString
 }
 
+// numberOf returns 0 for anything but a finite number.
+func numberOf(encoded []byte) float64 {
+	r := codec.NewReader(encoded)
+	if n := r.Number(); r.Err() == nil && !math.IsNaN(n) && !math.IsInf(n, 0) {
+		return n
+	}
+	return 0
+}
+
 // gridOf lays out entries. If asRecords is set, the fields that their values share become columns.
 func gridOf(entries []entry, asRecords bool) grid {
-	g := grid{Columns: []key{}, Rows: make([]row, len(entries))}
+	g := grid{Columns: []column{}, Rows: make([]row, len(entries))}
 	fields := make([]map[string][]byte, len(entries))
 	if asRecords {
 		for i, e := range entries {
@@ -96,7 +112,7 @@ func gridOf(entries []entry, asRecords bool) grid {
 		default:
 			r.Cells = make([]*cell, len(g.Columns))
 			for j, column := range g.Columns {
-				if encoded, ok := fields[i][string(column.Key)]; ok {
+				if encoded, ok := fields[i][string(column.encoded)]; ok {
 					value := cellOf(encoded, cellBytesMax)
 					r.Cells[j] = &value
 				}
@@ -123,25 +139,33 @@ func fieldsOf(encoded []byte) map[string][]byte {
 
 // columnsOf returns all fields of the records, or none if there are too many or the records don't
 // share them. Either way, no field is left out.
-func columnsOf(records []map[string][]byte) []key {
+func columnsOf(records []map[string][]byte) []column {
 	all := map[string]int{} // the number of records that have each field
 	for _, fields := range records {
 		for name := range fields {
 			all[name]++
 		}
 		if len(all) > columnsMax {
-			return []key{}
+			return []column{}
 		}
 	}
 	if !shareFields(records, all) {
-		return []key{}
+		return []column{}
 	}
-	columns := []key{}
+	columns := []column{}
 	for name := range all {
-		columns = append(columns, keyOf([]byte(name)))
+		columns = append(columns, columnOf([]byte(name)))
 	}
-	slices.SortFunc(columns, func(a, b key) int { return strings.Compare(a.Label+string(a.Key), b.Label+string(b.Key)) })
+	slices.SortFunc(columns, func(a, b column) int { return strings.Compare(a.Key, b.Key) })
 	return columns
+}
+
+func columnOf(encoded []byte) column {
+	name, isName := strings.CutPrefix(indexOf(encoded), ".")
+	if isName && name != "KEY" && name != "VALUE" {
+		return column{keyOf(encoded), name}
+	}
+	return column{keyOf(encoded), "VALUE" + indexOf(encoded)}
 }
 
 // shareFields tells records from collections, such as each user's bookings by id. Most records have
@@ -154,17 +178,12 @@ func shareFields(records []map[string][]byte, counts map[string]int) bool {
 	return slices.ContainsFunc(slices.Collect(maps.Values(counts)), func(n int) bool { return 2*n > len(records) })
 }
 
-// keyOf labels a key. A string loses its quotes, unless it could then be mistaken for another key.
 func keyOf(encoded []byte) key {
-	c := cellOf(encoded, cellBytesMax)
-	if c.Kind == kindString && !c.Clipped {
-		bare := c.Text[1 : len(c.Text)-1]
-		first, _ := utf8.DecodeRuneInString(bare)
-		if (unicode.IsLetter(first) || first == '_') && bare != "true" && bare != "false" && !strings.ContainsAny(bare, `\ `) {
-			return key{encoded, bare}
-		}
+	text := keyText(encoded)
+	if len(text) > cellBytesMax {
+		return key{text, strings.ToValidUTF8(text[:cellBytesMax], "") + "...", encoded}
 	}
-	return key{encoded, c.Text}
+	return key{text, text, encoded}
 }
 
 func cellOf(encoded []byte, bytesMax int) cell {

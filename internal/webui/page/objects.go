@@ -1,13 +1,17 @@
 package page
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
 	"sync"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/api"
+	"github.com/syncsh/syncsh/internal/builtin"
 	"github.com/syncsh/syncsh/internal/cli/deploy"
+	"github.com/syncsh/syncsh/internal/command"
 )
 
 // objectsPerPage limits the names in one response. A cluster may have many instances.
@@ -40,6 +44,32 @@ func (k *catalog) current(ctx context.Context, c *client.Client) (*client.Descri
 		k.known, k.index = d, index
 	}
 	return k.known, nil
+}
+
+// object returns an object, and the description that has it.
+func (k *catalog) object(ctx context.Context, c *client.Client, name string) (*client.Description, command.Object, error) {
+	d, err := k.current(ctx, c)
+	if err != nil {
+		return nil, command.Object{}, err
+	}
+	o, err := api.FindObjectAs("", d, name)
+	return d, o, err
+}
+
+// builtInName returns the name of the built-in object that o is, or is an instance of, or else "".
+func builtInName(o command.Object) string {
+	return builtin.Recognize(cmp.Or(o.Prototype, o.Name), func(name string) bool { return hasMethod(o, name) }).Name
+}
+
+// objectTraits decide what the page offers for an object.
+type objectTraits struct {
+	BuiltIn string `json:"builtIn"` // see builtInName
+	IsQueue bool   `json:"isQueue"`
+}
+
+func (k *catalog) about(ctx context.Context, c *client.Client, name string) (objectTraits, error) {
+	_, o, err := k.object(ctx, c, name)
+	return objectTraits{builtInName(o), isQueue(o)}, err
 }
 
 // objectList is one page of the objects that match a search.

@@ -22,7 +22,7 @@ import (
 	"time"
 )
 
-//go:embed *.html *.css *.js
+//go:embed *.html *.css *.js console
 var files embed.FS
 
 // include matches a comment that is replaced with a file's content. A page is served as one
@@ -50,13 +50,13 @@ const (
 	Running Kind = "console" // a real cluster
 )
 
-// requestBytesMax limits a request from the page. It leaves room for a 1 MB script.
+// requestBytesMax limits a request from the page. It leaves room for a 1 MB script, or an edited value.
 const requestBytesMax = 4 << 20
 
 // HTML returns the page and its Content-Security-Policy.
 func HTML(kind Kind) (page, policy string) {
 	if kind == Running {
-		page = assemble("console.html")
+		page = assemble("console/console.html")
 	} else {
 		page = strings.Replace(assemble("page.html"), `data-kind="play"`, `data-kind="`+string(kind)+`"`, 1)
 	}

@@ -115,7 +115,7 @@ func (b *browser) showStep(n int) {
 	b.click(fmt.Sprintf(`document.querySelector('[aria-label="Step %d"]')`, n))
 }
 
-// TestConsolePicture takes the screenshot of the console in docs/MONITORING.md.
+// TestConsolePicture takes the screenshot of the console in the README and docs/CONSOLE.md.
 func TestConsolePicture(t *testing.T) {
 	if *pictures == "" {
 		t.Skip("make screenshots takes it")
@@ -131,7 +131,14 @@ func TestConsolePicture(t *testing.T) {
 	b.clickButton("objects", "shop")
 	b.clickButton("rows", "1,200 entries")
 	b.awaitText("rows", "customer")
-	b.run(`shop:ship(5)`)
-	b.awaitTrue(`document.querySelector("td.changed")`)
+	b.search(`state == "open" and cents > 15000`)
+	b.awaitText("size", "matches")
+	b.clickButton("rows", "cents")
+	b.awaitTrue(`document.querySelector("th[aria-sort]")`)
+	b.clickButton("rows", "cents")
+	b.awaitTrue(`place.desc && $("rows").rows[1].cells[1].textContent > "199"`)
+	b.run(`shop.orders[5]`)
+	b.awaitText("out", "Ann Lee")
+	b.eval(`input.blur()`)
 	b.checkFitsWindow("console")
 }

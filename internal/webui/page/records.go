@@ -24,23 +24,23 @@ const (
 	pageBytesMax = 2 << 20
 )
 
-// recordsQuery selects one page of the table at a path. Keys are in msgpack, which the page
-// passes back unchanged, so that any key works.
+// recordsQuery selects one page of the table at a location.
 type recordsQuery struct {
-	Object string       `json:"object"`
-	Path   command.Path `json:"path"`
+	location
 	// The page starts after Key, or ends before it if Backward is set. Without a key, it is
 	// the first or the last page.
-	Key      []byte `json:"key"`
+	Key      string `json:"key"` // see keyText
 	Backward bool   `json:"backward"`
 	Seek     string `json:"seek"` // a key as the user typed it; the page starts there instead
 }
 
 // records is one page of a table, or a value that is not a table.
 type records struct {
-	Index uint64 `json:"index"`           // log index of the last read
-	Value *cell  `json:"value,omitempty"` // set if it is not a table
-	Size  int    `json:"size"`            // entries in the whole table
+	Index uint64      `json:"index"`           // log index of the last read
+	Value *wholeValue `json:"value,omitempty"` // set if it is not a table
+	// Expires is the field of that name in the row that leads here.
+	Expires float64 `json:"expires,omitempty"`
+	Size    int     `json:"size"` // entries in the whole table
 	grid
 	Earlier bool `json:"earlier"` // there are entries before this page
 	Later   bool `json:"later"`
@@ -58,12 +58,28 @@ type tableReader struct {
 	enough time.Time
 }
 
+func (c *Console) tableReader(object string, path command.Path) *tableReader {
+	return &tableReader{client: c.client, object: object, path: path, enough: time.Now().Add(c.lookTimeout / 2)}
+}
+
 func (c *Console) records(ctx context.Context, q recordsQuery) (records, error) {
-	r := &tableReader{client: c.client, object: q.Object, path: q.Path, enough: time.Now().Add(c.lookTimeout / 2)}
-	out, err := r.records(ctx, q)
-	if client.CodeOf(err) == client.CodeOverloaded && c.monitor.denial() == "" {
+	path, err := q.keys()
+	if err != nil {
+		return records{}, err
+	}
+	out, err := c.tableReader(q.Object, path).records(ctx, q)
+	if client.CodeOf(err) == client.CodeOverloaded && c.mayReadAll() {
 		err = explainMigration(ctx, c.client, q.Object, err)
 	}
+	if err != nil {
+		return records{}, err
+	}
+	if len(path) != 2 {
+		return out, c.addExpiries(ctx, q.Object, path, out.Rows)
+	}
+	parent := []row{{key: keyOf(path[1])}}
+	err = c.addExpiries(ctx, q.Object, path[:1], parent)
+	out.Expires = parent[0].Expires
 	return out, err
 }
 
@@ -73,8 +89,7 @@ func (r *tableReader) records(ctx context.Context, q recordsQuery) (records, err
 		return records{}, err
 	}
 	if head.Scalar != nil {
-		value := cellOf(head.Scalar, valueBytesMax)
-		return records{Index: r.index, Value: &value}, nil
+		return records{Index: r.index, Value: wholeValueOf(head.Scalar)}, nil
 	}
 	entries, err := r.page(ctx, q)
 	if err != nil {
@@ -92,16 +107,22 @@ func (r *tableReader) records(ctx context.Context, q recordsQuery) (records, err
 }
 
 // page returns the entries that q selects, in ascending order.
-func (r *tableReader) page(ctx context.Context, q recordsQuery) ([]entry, error) {
-	switch {
-	case q.Seek != "":
+func (r *tableReader) page(ctx context.Context, q recordsQuery) (entries []entry, err error) {
+	if q.Seek != "" {
 		return r.seek(ctx, q.Seek)
-	case q.Backward:
-		entries, err := r.entries(ctx, command.PageQuery{Order: command.Descending, Key: q.Key, After: true})
-		slices.Reverse(entries)
-		return entries, err
 	}
-	return r.entries(ctx, command.PageQuery{Order: command.Ascending, Key: q.Key, After: true})
+	var from []byte
+	if q.Key != "" {
+		if from, err = parseKey(q.Key); err != nil {
+			return nil, err
+		}
+	}
+	if !q.Backward {
+		return r.entries(ctx, command.PageQuery{Order: command.Ascending, Key: from, After: true})
+	}
+	entries, err = r.entries(ctx, command.PageQuery{Order: command.Descending, Key: from, After: true})
+	slices.Reverse(entries)
+	return entries, err
 }
 
 // seek returns the entries from a typed key onwards. Digits mean a number if a numeric key

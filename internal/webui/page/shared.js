@@ -3,7 +3,7 @@ const $ = id => document.getElementById(id);
 const kind = document.documentElement.dataset.kind; // play, site or console
 // make builds an element; text never becomes HTML.
 function make(tag, attributes, ...children) {
-  const svg = ["g", "line", "circle", "text", "title"].includes(tag);
+  const svg = ["svg", "g", "path", "line", "circle", "text", "title"].includes(tag);
   const e = svg ? document.createElementNS("http://www.w3.org/2000/svg", tag) : document.createElement(tag);
   for (const [k, v] of Object.entries(attributes || {})) {
     if (typeof v === "function") e[k] = v;
@@ -15,6 +15,7 @@ function make(tag, attributes, ...children) {
 
 // ---- Asking: the program that serves the page, or the one inside of it.
 let send;
+let secret = location.hash.slice(1);
 if (kind === "site") {
   if (location.protocol === "file:") $("over").firstChild.textContent = "This page must be loaded from a web server. In its directory, run: python3 -m http.server";
   const worker = new Worker("worker.js"), open = new Map();
@@ -27,13 +28,13 @@ if (kind === "site") {
   };
   send = text => new Promise(done => { open.set(++last, done); worker.postMessage([last, text]); });
 } else {
-  const login = "Basic " + btoa(":" + location.hash.slice(1));
+  const login = () => "Basic " + btoa(":" + secret);
   send = async text => {
-    const answer = await fetch("ask", {method: "POST", body: text, headers: {Authorization: login, "Content-Type": "application/json"}});
+    const answer = await fetch("ask", {method: "POST", body: text, headers: {Authorization: login(), "Content-Type": "application/json"}});
     if (!answer.ok) throw new Error(await answer.text());
     return answer.text();
   };
-  addEventListener("pagehide", () => fetch("ask", {method: "POST", keepalive: true, body: JSON.stringify({op: "leave", world}), headers: {Authorization: login, "Content-Type": "application/json"}}).catch(() => {}));
+  addEventListener("pagehide", () => fetch("ask", {method: "POST", keepalive: true, body: JSON.stringify({op: "leave", world}), headers: {Authorization: login(), "Content-Type": "application/json"}}).catch(() => {}));
 }
 let world = 0, over = false, beginning = false;
 async function ask(op, more) {

@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/cli/top"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/wire"
 )
 
 const (
@@ -32,6 +34,19 @@ type status struct {
 	Retried int          `json:"retried"` // the failed attempts that Errors leaves out
 	// Withheld says why there are no call statistics and errors, if the user may not see them.
 	Withheld string `json:"withheld,omitempty"`
+
+	Alarms []alarm     `json:"alarms"`
+	State  *wire.Usage `json:"state"` // nil if no node reports it
+
+	// What the page offers.
+	MayDeploy  bool `json:"mayDeploy"`
+	HasHistory bool `json:"hasHistory"`
+}
+
+type alarm struct {
+	Node string `json:"node"`
+	Name string `json:"name"`
+	Text string `json:"text"`
 }
 
 // A monitor polls the cluster's status on behalf of all pages.
@@ -40,21 +55,20 @@ type monitor struct {
 	looked   time.Time
 	previous *client.Status // the baseline for rates
 	shown    status
-	withheld string // nodes log every denied request, so a denial is remembered
+	trend    trend
+
+	// withheld is a string. Nodes log every denied request, so a denial is remembered. Reading it must
+	// not wait for mu, which is held while a node is silent.
+	withheld atomic.Value
 }
 
 // forgetDenial makes the next status request ask for call statistics again.
-func (m *monitor) forgetDenial() {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	m.withheld = ""
-}
+func (m *monitor) forgetDenial() { m.withheld.Store("") }
 
 // denial returns the node's error if the user may not read all objects, and otherwise "".
 func (m *monitor) denial() string {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.withheld
+	text, _ := m.withheld.Load().(string)
+	return text
 }
 
 // look returns the status, fetching it at most once per lookEvery. An outage is a status,
@@ -69,9 +83,15 @@ func (m *monitor) look(ctx context.Context, c *client.Client) (*status, error) {
 			return nil, err
 		case err != nil:
 			m.shown = m.shown.unreachable(err)
+			m.trend = m.trend.with(sample{}, time.Now())
+			m.previous = nil // a rate must not span the outage
 		default:
-			m.shown = statusOf(top.New(m.previous, now), now.Why)
-			m.shown.Withheld = m.withheld
+			view := top.New(m.previous, now)
+			m.shown = statusOf(view, now.Why)
+			m.shown.Withheld = m.denial()
+			m.shown.Alarms = alarmsOf(now)
+			m.shown.State = now.State
+			m.trend = m.trend.with(sampleOf(view, now), time.Now())
 			m.previous, m.looked = now, time.Now()
 		}
 	}
@@ -79,13 +99,20 @@ func (m *monitor) look(ctx context.Context, c *client.Client) (*status, error) {
 	return &shown, nil
 }
 
+// samples returns the points of the charts.
+func (m *monitor) samples() trend {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return append(trend{}, m.trend...)
+}
+
 func (m *monitor) fetch(ctx context.Context, c *client.Client) (*client.Status, error) {
-	if m.withheld == "" {
+	if m.denial() == "" {
 		now, err := c.StatusWithCalls(ctx)
 		if !denied(err) {
 			return now, err
 		}
-		m.withheld = err.Error()
+		m.withheld.Store(err.Error())
 	}
 	return c.Status(ctx)
 }
@@ -111,6 +138,15 @@ func statusOf(v *top.View, why string) status {
 		s.Errors = append(s.Errors, failure)
 	}
 	return s
+}
+
+func alarmsOf(s *client.Status) (alarms []alarm) {
+	for _, n := range s.Nodes {
+		for _, a := range n.Alarms {
+			alarms = append(alarms, alarm{n.Name, a.Name, tty.Harmless(a.Text)})
+		}
+	}
+	return alarms
 }
 
 // isRetried reports whether clients retry after a failed attempt. Its node can't know whether the call

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -128,8 +129,14 @@ func (p *Prompt) add(kind, text string) {
 		p.left++
 		return
 	}
-	p.lines = append(p.lines, Line{kind, tty.Harmless(text)})
+	p.lines = append(p.lines, Line{kind, tty.Harmless(WithoutREPLAdvice(text))})
 }
+
+// replAdvice matches the parts of messages that advise what only the REPL and the command line have.
+var replAdvice = regexp.MustCompile(`, or repair the data with \.exec|; \.all shows everything, \.page opens a pager|; use --json to see everything|'\.load \w+' in the REPL or `)
+
+// WithoutREPLAdvice returns a message as a page shows it.
+func WithoutREPLAdvice(text string) string { return replAdvice.ReplaceAllString(text, "") }
 
 // Take returns the lines since the last Take.
 func (p *Prompt) Take() []Line {

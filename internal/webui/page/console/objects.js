@@ -1,0 +1,73 @@
+// The list of objects, and what the page offers for the selected one.
+
+let objectsSkipped = 0;
+let objectsPerPage = 0;
+let traits = null; // the objectTraits of the selected object, with its name; null until they are known
+
+const pollObjects = poller(() => ["objects", {text: $("search").value, skip: objectsSkipped}], a => {
+  if (a.problem) return patch($("objects"), [a.problem], text => make("p", {class: "note error"}, text));
+  const {objects, skip, matches, perPage} = a.view;
+  const paged = matches > perPage;
+  objectsSkipped = skip;
+  objectsPerPage = perPage;
+  patch($("objects"), objects, o => make("button", {title: o.name, onclick: () => openObject(o.name)}, o.name, o.prototype ? make("small", {}, o.prototype) : ""));
+  setText("matches", paged ? `${number(skip + 1)}–${number(skip + objects.length)} of ${number(matches)}` : count(matches, "object"));
+  $("objects-previous").hidden = !paged;
+  $("objects-next").hidden = !paged;
+  $("objects-previous").disabled = skip === 0;
+  $("objects-next").disabled = skip + objects.length >= matches;
+  if (!place.object && place.view === "records" && objects.length) go({view: "records", object: objects[0].name}, {replace: true});
+  markSelected();
+});
+
+// markSelected also makes the list one stop for Tab. The arrow keys move in it.
+function markSelected() {
+  const buttons = [...$("objects").querySelectorAll("button")];
+  const selected = buttons.find(b => b.title === place.object);
+  for (const b of buttons) {
+    b.setAttribute("aria-pressed", b === selected);
+    b.tabIndex = b === (selected || buttons[0]) ? 0 : -1;
+  }
+}
+
+$("objects").onkeydown = event => {
+  const before = event.target.previousElementSibling;
+  const after = event.target.nextElementSibling;
+  const next = {ArrowUp: before, ArrowLeft: before, ArrowDown: after, ArrowRight: after}[event.key];
+  if (!next || event.altKey || event.metaKey) return;
+  event.preventDefault();
+  next.focus();
+};
+
+function listFrom(skip) {
+  objectsSkipped = skip;
+  $("objects").scrollTo(0, 0);
+  return pollObjects();
+}
+
+// openObject stays on the same part, if every object has that.
+function openObject(object) {
+  go({view: place.object && place.view !== "jobs" ? place.view : "records", object});
+}
+
+$("search").oninput = () => listFrom(0);
+$("search").onkeydown = async event => {
+  if (event.key !== "Enter") return;
+  await listFrom(0);
+  $("objects").querySelector("button")?.click();
+};
+$("objects-previous").onclick = () => listFrom(objectsSkipped - objectsPerPage);
+$("objects-next").onclick = () => listFrom(objectsSkipped + objectsPerPage);
+
+const pollTraits = poller(() => {
+  if (traits?.name !== place.object) showTraits(null);
+  return place.object && ["about", {name: place.object}];
+}, a => {
+  if (!a.problem) showTraits({...a.view, name: place.object});
+});
+
+function showTraits(known) {
+  traits = known;
+  $("parts").querySelector("[data-view=jobs]").hidden = !traits?.isQueue;
+  showTools();
+}

@@ -1,0 +1,145 @@
+// Places and their URLs, and the polling of the view that is shown.
+//
+// A place is {view, object, path} and the view's options, all strings. Its URL is
+// #/VIEW/OBJECT/KEY/KEY?OPTION=TEXT. Anybody can write one, so opening a place only reads.
+
+// Each view's file adds it here:
+//   section   the id of its element
+//   request   returns the arguments of ask, which are polled while it is shown, or nothing
+//   show      draws the response. It may return the ms until the next poll, or false for none
+//   enter     is called first, for any place of the view, with the place before it
+//   ofObject  it is a part of an object
+//   outlastsProblems  returns true if it stays visible when its request fails
+const views = new Map();
+
+let place = {view: "records", object: "", path: []};
+let lastObject = ""; // where the button Data leads
+let cluster = null; // the latest status
+
+function urlOf({view, object, path = [], ...options}) {
+  const segments = object ? [view, object, ...path] : [view];
+  const query = Object.entries(options).filter(([, text]) => text).map(([name, text]) => name + "=" + encodeURIComponent(text.toWellFormed()));
+  return "#/" + segments.map(encodeURIComponent).join("/") + (query.length ? "?" + query.join("&") : "");
+}
+
+function placeOf(hash) {
+  const home = {view: "records", object: "", path: []};
+  const [, route = "", query] = /^#\/([^?]*)\??(.*)/s.exec(hash) || [];
+  try {
+    const [view, object = "", ...path] = route.split("/").map(decodeURIComponent);
+    return views.has(view) ? {...Object.fromEntries(new URLSearchParams(query)), view, object, path} : home;
+  } catch { // a malformed escape
+    return home;
+  }
+}
+
+// The address that syncsh prints has the secret instead of a place.
+const hasSecret = () => /^#[^/]/.test(location.hash);
+
+// takeSecret moves the secret out of the URL, so that a copied link lacks it.
+function takeSecret() {
+  if (hasSecret()) return history.replaceState(null, "", "#/");
+  try {
+    secret = localStorage.getItem("secret") || "";
+  } catch { // the browser blocks storage, so only the printed address works
+    secret = "";
+  }
+}
+
+// keepSecret stores the secret for reloads and other tabs. Only this origin can read it, and the browser
+// never sends it by itself. Any site can link to a wrong one, so call this only once it has been accepted.
+function keepSecret() {
+  try {
+    localStorage.setItem("secret", secret);
+  } catch { // as in takeSecret
+  }
+}
+
+// go opens a place. With replace, Back skips the present one.
+function go(to, {replace = false, state = null} = {}) {
+  const url = urlOf(to);
+  if (replace || url === location.hash) history.replaceState(state, "", url);
+  else history.pushState(state, "", url);
+  showPlace();
+}
+
+addEventListener("popstate", () => {
+  if (hasSecret()) location.reload(); // syncsh was restarted, and its new address entered
+  else showPlace();
+});
+
+function showPlace() {
+  const before = place;
+  place = placeOf(location.hash);
+  lastObject = place.object || lastObject;
+  const view = views.get(place.view);
+  const sameData = urlOf(tableAt(before)) === urlOf(tableAt(place)) && before.view === place.view;
+  const hadFocus = document.querySelector("main").contains(document.activeElement);
+  for (const dialog of document.querySelectorAll("dialog")) dialog.close();
+  for (const section of document.querySelectorAll("main > section")) {
+    if (section.id !== view.section) section.hidden = true;
+    else if (!sameData) section.hidden = Boolean(view.request); // until its response arrives
+  }
+  for (const scroller of $(view.section).querySelectorAll(".rows")) scroller.scrollTop = 0;
+  setText("problem", "");
+  setText("script", "");
+  $("tools").hidden = true;
+  if (isSearch(before) && !isSearch(place)) act("stop");
+  showHeader();
+  view.enter?.(before);
+  if (hadFocus && !document.activeElement.checkVisibility()) document.querySelector("main").focus();
+  pollView();
+  pollTraits();
+}
+
+// tableAt returns the place that shows the first records at the path of a place.
+const tableAt = ({object, path}) => ({view: "records", object, path});
+
+// isOfObject reports whether the present place belongs to the view Data.
+const isOfObject = () => Boolean(place.object || views.get(place.view).ofObject);
+
+function showHeader() {
+  const {view, object, path} = place;
+  for (const b of $("views").children) b.setAttribute("aria-pressed", b.dataset.view === (isOfObject() ? "records" : view));
+  for (const b of $("parts").children) b.setAttribute("aria-pressed", b.dataset.view === view);
+  $("place").hidden = !isOfObject();
+  $("parts").hidden = !object;
+  const labels = object ? [object, ...path] : [view === "source" ? "New script" : "No object"];
+  patch($("path"), labels.map((label, i) => ({label, to: tableAt({object, path: path.slice(0, i)})})), ({label, to}) =>
+    make("button", {disabled: !object, onclick: () => go(to)}, label.length > 200 ? label.slice(0, 200) + "..." : label));
+  input.placeholder = "?" + lastObject;
+  markSelected();
+}
+
+for (const b of $("views").children) b.onclick = () => go({view: b.dataset.view, object: b.dataset.view === "records" ? lastObject : ""});
+for (const b of $("parts").children) b.onclick = () => go({view: b.dataset.view, object: place.object});
+
+// poller returns a function that starts polling anew, and discards the responses that are
+// still in flight. request and show are as in a view. A slow request is repeated less often. So is
+// a failed one, which would crowd out the cluster's recent errors.
+function poller(request, show) {
+  let turn = 0;
+  let timer;
+  return async function poll() {
+    const mine = ++turn;
+    const began = performance.now();
+    const args = request();
+    clearTimeout(timer);
+    if (!args || over || !world) return;
+    if (document.hidden) {
+      timer = setTimeout(poll, 1000);
+      return;
+    }
+    const a = await act(...args);
+    if (!a || mine !== turn) return;
+    const pause = show(a) ?? (a.problem ? 4000 : Math.max(1000, 3 * (performance.now() - began)));
+    if (!a.denied && pause !== false) timer = setTimeout(poll, pause);
+  };
+}
+
+const pollView = poller(() => views.get(place.view).request?.(), a => {
+  const view = views.get(place.view);
+  setText("problem", a.problem || "");
+  $(view.section).hidden = Boolean(a.problem) && !view.outlastsProblems?.();
+  return a.problem ? undefined : view.show(a.view);
+});

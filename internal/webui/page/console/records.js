@@ -1,0 +1,134 @@
+// The records of a table: live pages, or the matches of a search.
+//
+// Options: after, before, last or from (a typed key) select a page. With filter or sort, it is a
+// search, which has desc and page.
+
+let searchRun = 0; // changes for each new search
+let shownKind = ""; // what is at this path, once that is known: "table", "pages" of one, "value" or "absent"
+
+const isSearch = at => at.view === "records" && Boolean(at.filter || at.sort);
+const criteriaOf = ({filter, sort, desc}) => ({filter, sort, desc});
+
+views.set("records", {
+  section: "records",
+  ofObject: true,
+  enter(before) {
+    if (urlOf({...before, page: ""}) !== urlOf({...place, page: ""})) searchRun++;
+    if (urlOf(tableAt(before)) !== urlOf(tableAt(place))) shownKind = "";
+    $("filter").value = place.filter || "";
+    if ($("seek").value !== (place.from || "")) $("seek").value = place.from || "";
+    showTools();
+  },
+  request() {
+    const {object, path, filter, sort} = place;
+    if (isSearch(place)) {
+      const page = Math.min(Math.max(parseInt(place.page) || 1, 1), 1e6) - 1;
+      return ["search", {search: {object, path, filter, sort, descending: Boolean(place.desc), run: searchRun, page}}];
+    }
+    return object && ["records", {records: {object, path, key: place.after || place.before, backward: Boolean(place.before || place.last), seek: place.from}}];
+  },
+  show: r => isSearch(place) ? showMatches(r) : showRecords(r),
+});
+
+// showTools shows the filter, and the actions that apply to the value at this path. A search has none,
+// since they would seem to apply to its matches.
+function showTools() {
+  const known = Boolean(shownKind) && !isSearch(place);
+  const editable = Boolean(known && shownKind !== "pages" && cluster?.mayDeploy && traits && !traits.builtIn && place.path.length);
+  $("filtering").hidden = !isSearch(place) && shownKind !== "table" && shownKind !== "pages";
+  $("edit").hidden = !editable;
+  $("delete").hidden = !editable || shownKind === "absent";
+  $("blame").hidden = !known || !cluster?.hasHistory;
+  $("tools").hidden = place.view !== "records" || [...$("tools").querySelectorAll("label, button")].every(e => e.hidden);
+}
+
+$("filter").onkeydown = event => {
+  if (event.key !== "Enter" || event.isComposing) return;
+  searchRun++; // the same filter is tried on the present state
+  go({...tableAt(place), ...criteriaOf(place), filter: $("filter").value.trim()});
+};
+$("filter").oninput = () => {
+  if (!$("filter").value && place.filter) go({...tableAt(place), ...criteriaOf(place), filter: ""});
+};
+$("seek").oninput = () => go({...tableAt(place), from: $("seek").value}, {replace: Boolean(place.from)});
+$("stop").onclick = () => {
+  $("filter").focus();
+  act("stop");
+};
+
+function showRecords(r) {
+  const rows = r.rows || [];
+  const lost = !rows.length && r.size > 0;
+  const here = tableAt(place);
+  showRows(r);
+  showValue(r);
+  setText("rows-note", rows.length || r.value ? "" : r.size ? "No entries from this key on." : "This table is empty.");
+  const expiry = r.expires ? " · " + expiryText(r.expires) : "";
+  setText("size", (rows.length < r.size ? rows.length + " of " : "") + entries(r.size) + expiry + " · live, index " + number(r.index));
+  pageButton("first", (r.earlier || lost) && here);
+  pageButton("previous", r.earlier && {...here, before: rows[0].key});
+  pageButton("next", r.later && {...here, after: rows.at(-1).key});
+  pageButton("last", (r.later || lost) && {...here, last: "1"});
+}
+
+function showMatches(r) {
+  const page = r.skip / r.perPage + 1;
+  const pages = Math.ceil(r.kept / r.perPage);
+  const complete = r.searched >= r.size;
+  showRows(r);
+  showValue(r);
+  setText("rows-note", r.rows.length || !complete ? "" : "No record matches.");
+  const range = pages > 1 ? `${number(r.skip + 1)}–${number(r.skip + r.rows.length)} of ` : "";
+  const searched = complete ? entries(r.size) : `${number(r.searched)} of ${entries(r.size)}`;
+  const ending = r.running ? "" : complete ? " · index " + number(r.index) : " · stopped";
+  setText("size", range + count(r.matched, "match", "matches") + " in " + searched + ending);
+  const beyond = r.kept < r.matched && page === pages ? [`only the first ${number(r.kept)} matches are listed; narrow the filter, or sort them`] : [];
+  setText("warnings", [...r.warnings, ...beyond].map(sentence).join("\n"));
+  $("progress").value = r.searched / Math.max(r.size, 1);
+  const turnTo = n => ({...place, page: n > 1 ? String(n) : ""});
+  pageButton("first", page > 1 && turnTo(1));
+  pageButton("previous", page > 1 && turnTo(page - 1));
+  pageButton("next", page < pages && turnTo(page + 1));
+  pageButton("last", page < pages && turnTo(pages));
+  return r.running && 200;
+}
+
+// showRows draws what records and matches have in common.
+function showRows(r) {
+  const rows = r.rows || [];
+  const columns = r.columns || [];
+  const hasTTL = rows.some(row => row.expires);
+  const fields = columns.length ? columns : [{label: "value", sort: "VALUE"}];
+  const headings = [sortHeading({label: "key", sort: "KEY"}), ...hasTTL ? ["ttl"] : [], ...fields.map(sortHeading)];
+  showTable("rows", headings, rows.map(({key, label, cells, value, expires}) => {
+    const path = [...place.path, key];
+    const values = cells ? cells.map((c, i) => valueCell(c, [...path, columns[i].key])) : [valueCell(value, path, fields.length)];
+    const ttl = hasTTL ? [{text: expires ? ttlText(expires) : "", style: "dim"}] : [];
+    return [{text: label, style: "key", opens: tableAt({...place, path})}, ...ttl, ...values];
+  }));
+  if (r.value) shownKind = r.value.absent ? "absent" : "value";
+  else shownKind = rows.length < r.size ? "pages" : "table";
+  $("pager").hidden = Boolean(r.value);
+  $("seek").hidden = isSearch(place);
+  $("progress").hidden = !r.running;
+  $("stop").hidden = !r.running;
+  if (!isSearch(place)) setText("warnings", "");
+  showTools();
+}
+
+const ttlText = ms => ms > Date.now() ? duration((ms - Date.now()) / 1000) : "expired";
+const expiryText = ms => ms > Date.now() ? "expires " + relative(ms) : "expired";
+
+// A click sorts by the column, a second one reverses the order, and a third ends the sorting.
+function sortHeading({label, sort}) {
+  const sorted = place.sort !== sort ? undefined : place.desc ? "descending" : "ascending";
+  const next = sorted === "descending" ? {} : {sort, desc: sorted ? "1" : ""};
+  return {text: label, sorted, opens: {...tableAt(place), filter: place.filter, ...next}};
+}
+
+function valueCell(value, path, span) {
+  if (!value) return "";
+  const text = value.kind === "table" && value.clipped ? entries(value.size) + "  " + value.text : value.text;
+  const opens = tableAt({...place, path});
+  return {text: text.trimEnd(), style: value.kind, span, opens, id: urlOf(opens)};
+}

@@ -1,0 +1,71 @@
+// One value: shown whole, edited, deleted, and traced to the calls that changed it.
+
+function showValue({value, expires, index}) {
+  $("whole").hidden = !value;
+  if (!value) return;
+  const isJSON = Boolean(value.json);
+  $("value").className = value.kind;
+  $("as-stored").parentNode.hidden = !isJSON;
+  setText("value", isJSON && !$("as-stored").checked ? value.json : value.text);
+  const facts = [describeValue(value), expires && expiryText(expires), "live, index " + number(index)];
+  setText("value-kind", facts.filter(Boolean).join(" · "));
+  setText("value-note", value.clipped ? "This is only the beginning of the value." : value.kind === "number" ? asDate(Number(value.text)) : "");
+}
+$("as-stored").onchange = () => pollView();
+
+function describeValue({kind, json, bytes, absent}) {
+  if (kind === "string") return `string of ${count(bytes, "byte")}${json ? ", JSON" : ""}`;
+  return absent ? "no value" : kind === "number" ? "number" : "boolean";
+}
+
+// asDate reads a number as a Unix time, in the unit that puts it between the years 1973 and 5138.
+function asDate(n) {
+  const units = [["seconds", 1], ["milliseconds", 1e3], ["microseconds", 1e6]];
+  const [unit, perSecond] = units.find(([, perSecond]) => n / perSecond >= 1e8 && n / perSecond < 1e11) || [];
+  if (!unit) return "";
+  const ms = n / perSecond * 1000;
+  return `As a time in ${unit}: ${new Date(ms).toISOString().replace(".000", "")}, or ${localTime(ms)} local time (${relative(ms)})`;
+}
+
+// beginEdit opens the dialog that replaces or deletes the value. The page never sends back what it shows
+// of a value: the console reads it again, and gives its exact text with a digest.
+async function beginEdit(deletes) {
+  const from = place;
+  const at = {object: place.object, path: place.path};
+  const a = await act("draft", {at});
+  if (!a || place !== from) return;
+  const draft = a.view;
+  const refusal = a.problem || !deletes && draft.fixed;
+  if (refusal) return openChange({title: deletes ? "Can't delete this value" : "Can't edit this value", refusal});
+  openChange({
+    title: deletes ? `Delete ${draft.path}?` : "Edit " + draft.path,
+    verb: deletes ? "Delete" : "Apply",
+    draft: !deletes && draft,
+    mayPreview: true,
+    request: dryRun => ["edit", {edit: {...at, digest: draft.digest, delete: deletes, text: $("draft").value, isText: $("syntax").value === "text", dryRun}}],
+  });
+}
+$("edit").onclick = () => beginEdit(false);
+$("delete").onclick = () => beginEdit(true);
+
+let blameTurn = 0; // changes when a replay's result is no longer wanted
+
+$("blame").onclick = async () => {
+  const mine = ++blameTurn;
+  const headings = ["index", "time", "caller", "values", "call"];
+  showTable("blamed", headings, []);
+  $("blame-note").className = "note";
+  setText("blame-note", "Replaying the history ...");
+  $("history").showModal();
+  const a = await act("blame", {at: {object: place.object, path: place.path}});
+  if (!a || mine !== blameTurn) return;
+  $("blame-note").classList.toggle("error", Boolean(a.problem));
+  setText("blame-note", a.problem || (a.view.notes || []).map(sentence).join("\n"));
+  showTable("blamed", headings, (a.view?.calls || []).map(c =>
+    [{text: String(c.index), style: "key"}, c.time, c.caller, {text: c.values, style: "wrap"}, {text: c.call, style: "wrap dim"}]));
+};
+$("history-close").onclick = () => $("history").close();
+$("history").onclose = () => {
+  blameTurn++;
+  if (!isSearch(place)) act("stop");
+};

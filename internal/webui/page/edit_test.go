@@ -1,0 +1,177 @@
+package page
+
+import (
+	"bytes"
+	"context"
+	"math"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/test/cluster"
+)
+
+// Every key survives the URL, and stays a key in the Lua of an edit.
+func TestEditUnderAnyKey(t *testing.T) {
+	t.Parallel()
+	admin, _ := startShop(t)
+	c := openConsole(t, admin)
+	must(admin.ExecLua(t.Context(), `shop.t = {}`))
+	keys := []any{true, 5, -0.25, 1e300, math.Inf(-1), float64(1 << 53), "", "5", "true", "nil", "end", "math.huge", "é", "a b", "\xff\x00\r\u202e", `"] = 1 shop.placed = 9 --`, "%[1]s"}
+	for _, key := range keys {
+		must(admin.ExecLua(t.Context(), `shop.t[...] = "old"`, key))
+	}
+	for _, r := range shopRecords(t, c, recordsQuery{}, "t").Rows {
+		at := location{"shop", []string{"t", r.Key}}
+		d, problem := requestView[draft](t, c, consoleRequest{Op: "draft", At: at})
+		if problem == "" {
+			_, problem = requestView[outcome](t, c, consoleRequest{Op: "edit", Edit: edit{location: at, Digest: d.Digest, Text: `"]] --`, IsText: true}})
+		}
+		if problem != "" || d.Text != "old" {
+			t.Errorf("key %s: got the draft %q and the error %q", r.Key, d.Text, problem)
+		}
+	}
+	checkLua(t, admin, `for _, v in pairs(shop.t) do assert(v == '"]] --') end return shop.placed == 0 and table.size(shop.t) == 17`)
+}
+
+// The text of a draft stands for exactly the stored value, or there is none.
+func TestDraftIsExact(t *testing.T) {
+	t.Parallel()
+	admin, _ := startShop(t)
+	cluster.DeployBuiltins(t, admin, "kv")
+	c := openConsole(t, admin)
+	at := location{"shop", []string{"v"}}
+	for value, want := range map[string]string{
+		`"a\n\"b\""`:                           "text",
+		`("x"):rep(300000)`:                    "text",
+		`"a\r\nb"`:                             "Lua",
+		`"\255\0001"`:                          "Lua",
+		`0.1 + 0.2`:                            "Lua",
+		`{1, {}, a = "\255", [2.5] = false}`:   "Lua",
+		`{a = ("x"):rep(1000), b = 2^53 + 2}`:  "Lua",
+		`{a = math.huge}`:                      "would not survive",
+		`{("x"):rep(300000), ("y"):rep(1000)}`: "too large",
+	} {
+		must(admin.ExecLua(t.Context(), `shop.v = `+value))
+		d, got := requestView[draft](t, c, consoleRequest{Op: "draft", At: at})
+		if got += d.Fixed; got == "" {
+			got = map[bool]string{true: "text", false: "Lua"}[d.IsText]
+			_, stored, _ := c.readEditable(t.Context(), at)
+			if again, err := (edit{Text: d.Text, IsText: d.IsText}).replacement(); err != nil || !bytes.Equal(again, stored) {
+				t.Errorf("%s: the draft %.80q stands for another value, with the error %v", value, d.Text, err)
+			}
+		}
+		if !strings.Contains(got, want) {
+			t.Errorf("%s: got %q, want %q", value, got, want)
+		}
+	}
+	if _, problem := requestView[outcome](t, c, consoleRequest{Op: "edit", Edit: edit{location: location{"kv", []string{"count"}}, Text: "1"}}); !strings.Contains(problem, "built-in") {
+		t.Errorf("an edit of kv: got %q, want a refusal", problem)
+	}
+}
+
+// The chunk itself compares the value, for a write that arrives after the console has read it.
+func TestEditChunkComparesTheValue(t *testing.T) {
+	t.Parallel()
+	admin, _ := startShop(t)
+	c := openConsole(t, admin)
+	for value, seen := range map[string]any{`"a"`: "a", `{a = {1}}`: map[string]any{"a": []any{1}}, `0/0`: math.NaN(), `nil`: nil} {
+		must(admin.ExecLua(t.Context(), `shop.v = `+value))
+		target, encoded, err := c.readEditable(t.Context(), location{"shop", []string{"v"}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		chunk := editChunk("shop", target, encoded)
+		if _, err := admin.ExecLua(t.Context(), chunk, seen, 1); err != nil {
+			t.Errorf("%s, unchanged: %v", value, err)
+		}
+		if _, err := admin.ExecLua(t.Context(), chunk, seen, 2); err == nil || err.(*client.Error).Message != changedMessage {
+			t.Errorf("%s, changed: got the error %v, want %v", value, err, changedMessage)
+		}
+	}
+}
+
+// The console finds out which methods a login may use, and neither runs one nor writes to the log.
+func TestFormsOfferWhatIsAllowed(t *testing.T) {
+	t.Parallel()
+	admin, login := startShop(t)
+	for permissions, want := range map[string]string{
+		"deploy":                         "count fill ship",
+		"call:shop":                      "count fill ship",
+		"read:shop":                      "count",
+		"call:shop.ship":                 "ship",
+		"call:shop.fi* read:shop.count":  "count fill",
+		"read call:shop.fill as:visitor": "count fill",
+	} {
+		c := openConsole(t, login(strings.Fields(permissions)...))
+		before := lastIndex(t, admin)
+		var offered []string
+		for _, method := range []string{"count", "fill", "ship"} {
+			list, problem := requestView[methodList](t, c, consoleRequest{Op: "methods", Name: "shop", Method: method})
+			if problem != "" {
+				t.Fatalf("%s: %s", permissions, problem)
+			}
+			if list.Form.MayCall {
+				offered = append(offered, method)
+			}
+		}
+		if got, after := strings.Join(offered, " "), lastIndex(t, admin); got != want || after != before {
+			t.Errorf("%s: got %q and %d log entries, want %q and none", permissions, got, after-before, want)
+		}
+	}
+}
+
+// A record that is larger than a page is searched by the fields that the filter names.
+func TestSearchOfLargeRecords(t *testing.T) {
+	t.Parallel()
+	admin, _ := startShop(t)
+	must(admin.ExecLua(t.Context(), `
+		local large = ("x"):rep(300000)
+		shop.t = {{n = 1, parts = {large, large}}, {n = 2, parts = {}}, {n = 3, parts = {large, large}}}`))
+	c := openConsole(t, admin)
+	for run, step := range [][2]string{{"n > 1 and not absent", "2..3"}, {"#parts == 0", "2..2 left out 2 rows"}} {
+		q := searchQuery{location: location{"shop", []string{"t"}}, Filter: step[0], Run: run}
+		found, problem := matches{Running: true}, ""
+		for found.Running && problem == "" {
+			found, problem = requestView[matches](t, c, consoleRequest{Op: "search", Search: q})
+		}
+		if got := (records{grid: found.grid}).formatRange() + " " + strings.Join(found.Warnings, " "); !strings.HasPrefix(got, step[1]) {
+			t.Errorf("%s: got %q and the error %q, want %q", step[0], got, problem, step[1])
+		}
+	}
+}
+
+// A data directory has no permissions, so the console applies the login's.
+func TestBlameRequiresRead(t *testing.T) {
+	t.Parallel()
+	_, login := startShop(t)
+	c := newConsole(t, login("call:shop.ship"))
+	c.Blame = func(context.Context, string) (Blame, error) { return Blame{}, nil }
+	c.Ask(t.Context(), []byte(`{"op": "new"}`))
+	if _, problem := requestView[Blame](t, c, consoleRequest{Op: "blame", At: location{Object: "shop"}}); !strings.Contains(problem, "may not read") {
+		t.Errorf("got %q, want a denial", problem)
+	}
+}
+
+func TestOnlyShallowJSONIsIndented(t *testing.T) {
+	deep := strings.Repeat("[", 9000) + strings.Repeat("]", 9000)
+	for text, want := range map[string]string{" [1.0] ": "[\n  1.0\n]", `"a"`: "", "12": "", "[1] [2]": "", "{": "", deep: ""} {
+		if got := wholeValueOf(codec.AppendString(nil, text)).JSON; got != want {
+			t.Errorf("%.20q: got %.40q, want %q", text, got, want)
+		}
+	}
+}
+
+func TestTrendKeepsFifteenMinutes(t *testing.T) {
+	var samples trend
+	now := time.Unix(1e9, 0)
+	for range 4000 {
+		now = now.Add(lookEvery / 2)
+		samples = samples.with(sample{}, now)
+	}
+	if age := now.Sub(time.UnixMilli(samples[0].At)); len(samples) > 901 || age > trendSpan || age < trendSpan-lookEvery {
+		t.Errorf("got %d samples over %v, want one a second over %v", len(samples), age, trendSpan)
+	}
+}

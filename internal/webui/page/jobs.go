@@ -1,0 +1,215 @@
+package page
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/builtin"
+	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/wire"
+)
+
+// jobBytesMax limits the text of a job's value.
+const jobBytesMax = 8 << 10
+
+// The states of a job.
+const (
+	stateReady    = "ready"
+	stateReserved = "reserved"
+	stateDelayed  = "delayed"
+	stateDead     = "dead"
+)
+
+// jobList is one page of a queue's jobs in one state.
+type jobList struct {
+	Counts []jobCount `json:"counts"` // of the states that the queue has
+	Jobs   []job      `json:"jobs"`
+	Next   string     `json:"next,omitempty"` // continues Jobs
+	// Actions has the methods that the login may call for these jobs. cancel takes a job's key, and the
+	// others its id.
+	Actions    []string `json:"actions"`
+	MayPreview bool     `json:"mayPreview"`
+}
+
+type jobCount struct {
+	State string  `json:"state"`
+	Count float64 `json:"count"`
+}
+
+// A job has its fields in Lua notation, or "" if it lacks one.
+type job struct {
+	ID       string  `json:"id"`
+	Key      string  `json:"key"`
+	Priority string  `json:"priority"`
+	Tries    string  `json:"tries"`
+	Due      float64 `json:"due,omitempty"` // in Unix milliseconds
+	Value    cell    `json:"value"`
+
+	place []byte // where the next page starts
+}
+
+// isQueue reports whether an object has the methods of a queue of any release, whatever its name.
+func isQueue(o command.Object) bool {
+	return builtin.Offers(o, builtin.Consume) && hasMethod(o, "qsize") && hasMethod(o, "dead_letters")
+}
+
+func hasMethod(o command.Object, name string) bool {
+	_, ok := o.Method(name)
+	return ok
+}
+
+// A queueReader reads a queue with stale reads.
+type queueReader struct {
+	console *Console
+	queue   command.Object
+}
+
+// jobs lists a queue's jobs in a state, after the place that an earlier page gave as its Next.
+func (c *Console) jobs(ctx context.Context, object, state, after string) (list jobList, err error) {
+	_, o, err := c.catalog.object(ctx, c.client, object)
+	if err != nil {
+		return list, err
+	}
+	if !isQueue(o) {
+		return list, fmt.Errorf("%s is not a queue", object)
+	}
+	r := queueReader{c, o}
+	if list.Counts, err = r.counts(ctx); err != nil {
+		return list, err
+	}
+	if !slices.ContainsFunc(list.Counts, func(n jobCount) bool { return n.State == state }) {
+		return list, fmt.Errorf("%s has no jobs in the state %.100q", object, state)
+	}
+	place := codec.AppendNil(nil)
+	if after != "" {
+		if place, err = parseKey(after); err != nil {
+			return list, err
+		}
+	}
+	jobs, more, err := r.page(ctx, state, place)
+	if err != nil {
+		return list, err
+	}
+	list.Jobs = append([]job{}, jobs...)
+	if more && len(jobs) > 0 {
+		list.Next = keyText(jobs[len(jobs)-1].place)
+	}
+	list.MayPreview = c.mayReadAll()
+	list.Actions = r.actions(ctx, state)
+	return list, nil
+}
+
+func (r queueReader) query(ctx context.Context, method string, args ...[]byte) (results [][]byte, err error) {
+	query := command.AppendQuery(nil, r.queue.Name, method, command.Path(args).Append(nil))
+	result, err := r.console.client.Exec(ctx, wire.OpQuery, wire.Stale, query)
+	if results = elementsOf(result.Values); err == nil && len(results) == 0 {
+		err = fmt.Errorf("%s:%s returned nothing", r.queue.Name, method)
+	}
+	return results, err
+}
+
+func (r queueReader) counts(ctx context.Context) ([]jobCount, error) {
+	sizes, err := r.query(ctx, "qsize")
+	if err != nil {
+		return nil, err
+	}
+	counts := []jobCount{{State: stateReady}, {State: stateReserved}, {State: stateDead}}
+	for i := range min(len(counts), len(sizes)) {
+		counts[i].Count = numberOf(sizes[i])
+	}
+	if !hasMethod(r.queue, "delayed") {
+		return counts, nil
+	}
+	delayed, err := r.query(ctx, "delayed")
+	if err != nil {
+		return nil, err
+	}
+	return slices.Insert(counts, 2, jobCount{stateDelayed, numberOf(delayed[0])}), nil
+}
+
+func (r queueReader) page(ctx context.Context, state string, after []byte) (jobs []job, more bool, err error) {
+	if state != stateDead && !hasMethod(r.queue, "list") {
+		return r.pageOfTable(ctx, state, after)
+	}
+	// It asks for one more job than it shows, and for fewer if their values exceed a query's limits.
+	for limit := rowsPerPage; ; limit /= 4 {
+		method, args := "dead_letters", [][]byte{codec.AppendInt(nil, int64(limit+1)), after}
+		if state != stateDead {
+			method = "list"
+			args = slices.Insert(args, 0, codec.AppendString(nil, state))
+		}
+		results, err := r.query(ctx, method, args...)
+		if client.CodeOf(err) == client.CodeBudget && limit > 0 {
+			continue
+		} else if err != nil {
+			return nil, false, err
+		}
+		for _, encoded := range elementsOf(results[0]) {
+			jobs = append(jobs, jobOf(fieldsOf(encoded)))
+		}
+		return jobs[:min(len(jobs), max(limit, 1))], len(jobs) > limit, nil
+	}
+}
+
+// pageOfTable reads the jobs of a queue from before the method list, which has them in two tables.
+func (r queueReader) pageOfTable(ctx context.Context, state string, after []byte) (jobs []job, more bool, err error) {
+	name := "ready"
+	if state == stateReserved {
+		name = "taken"
+	}
+	table := r.console.tableReader(r.queue.Name, command.Path{codec.AppendString(nil, name)})
+	q := command.PageQuery{Order: command.Ascending, After: true}
+	if !isNil(after) {
+		q.Key = after
+	}
+	entries, err := table.entries(ctx, q)
+	if err != nil || len(entries) == 0 {
+		return nil, false, err
+	}
+	for _, e := range entries {
+		j := jobOf(fieldsOf(e.Value))
+		j.Key = "" // that of the worker
+		j.place = e.Key
+		jobs = append(jobs, j)
+	}
+	more, err = table.continues(ctx, entries[len(entries)-1].Key, command.Ascending)
+	return jobs, more, err
+}
+
+func jobOf(fields map[string][]byte) job {
+	field := func(name string) []byte { return fields[string(codec.AppendString(nil, name))] }
+	constant := func(name string) string {
+		if value := field(name); value != nil && kindOf(value) != kindTable {
+			return literalOf(value)
+		}
+		return ""
+	}
+	j := job{ID: constant("id"), Key: constant("key"), Priority: constant("priority"), Tries: constant("tries"), place: field("place")}
+	j.Due = 1000 * numberOf(field("due"))
+	j.Value = cell{Text: "(too large to show)", Kind: kindOther}
+	if value := field("value"); value != nil {
+		j.Value = cellOf(value, jobBytesMax)
+	}
+	if j.place == nil {
+		j.place = field("id")
+	}
+	return j
+}
+
+// actions returns the methods that apply to jobs in a state, and that the login is known to have.
+func (r queueReader) actions(ctx context.Context, state string) []string {
+	names := []string{"cancel"}
+	if state == stateDead {
+		names = []string{"revive", "forget"}
+	}
+	return slices.DeleteFunc(names, func(name string) bool {
+		m, ok := r.queue.Method(name)
+		if ok {
+			ok, _ = r.console.mayUse(ctx, r.queue.Name, m) // without a leader, the jobs are still shown
+		}
+		return !ok
+	})
+}

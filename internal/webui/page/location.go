@@ -1,0 +1,104 @@
+package page
+
+import (
+	"fmt"
+	"math"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/lualib"
+)
+
+// A location is a path in an object's state, as the page and its URL have it.
+type location struct {
+	Object string   `json:"object"`
+	Path   []string `json:"path"` // see keyText
+}
+
+func (l location) keys() (path command.Path, err error) {
+	for _, text := range l.Path {
+		key, err := parseKey(text)
+		if err != nil {
+			return nil, err
+		}
+		path = append(path, key)
+	}
+	return path, nil
+}
+
+// keyText writes any key so that parseKey restores it. That is Lua notation, but a string loses its
+// quotes unless it could then be mistaken for another key.
+func keyText(encoded []byte) string {
+	if r := codec.NewReader(encoded); kindOf(encoded) == kindString {
+		quoted := lualib.PrintableLiteral(r.String())
+		if bare := quoted[1 : len(quoted)-1]; isBare(bare) && !strings.ContainsAny(bare, `\ `) {
+			return bare
+		}
+	}
+	return literalOf(encoded)
+}
+
+func isBare(text string) bool {
+	first, _ := utf8.DecodeRuneInString(text)
+	return (unicode.IsLetter(first) || first == '_') && text != "true" && text != "false"
+}
+
+func parseKey(text string) ([]byte, error) {
+	if isBare(text) {
+		return codec.AppendString(nil, text), nil
+	}
+	key, err := shell.ParseValue(text)
+	if err != nil || kindOf(key) == kindTable || isNil(key) {
+		return nil, fmt.Errorf("invalid key %.100q", text)
+	}
+	return key, nil
+}
+
+// literalOf writes a key as a Lua constant. All Lua that the console builds gets users' text from here,
+// or as an argument.
+func literalOf(key []byte) string {
+	r := codec.NewReader(key)
+	switch kindOf(key) {
+	case kindString:
+		return lualib.PrintableLiteral(r.String())
+	case kindNumber:
+		n := r.Number()
+		if math.IsInf(n, 0) { // math.huge is not a constant
+			return strings.Replace(lualib.NumberLiteral(n), "math.huge", "1e999", 1)
+		}
+		return lualib.NumberLiteral(n)
+	}
+	return fmt.Sprint(r.Bool())
+}
+
+// indexOf returns the Lua that reads a key of a table, such as .name or [5].
+func indexOf(key []byte) string {
+	if r := codec.NewReader(key); kindOf(key) == kindString {
+		if name := r.String(); lualib.IsName(name) {
+			return "." + name
+		}
+	}
+	return "[" + literalOf(key) + "]"
+}
+
+// luaPath returns the Lua expression for a path in an object's state.
+func luaPath(object string, path command.Path) (string, error) {
+	if !lualib.IsName(object) {
+		return "", fmt.Errorf("invalid object name %.100q", object)
+	}
+	var text strings.Builder
+	text.WriteString(object)
+	for _, key := range path {
+		text.WriteString(indexOf(key))
+	}
+	return text.String(), nil
+}
+
+func isNil(encoded []byte) bool {
+	r := codec.NewReader(encoded)
+	return r.Peek() == codec.KindNil
+}

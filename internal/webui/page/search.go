@@ -1,0 +1,151 @@
+package page
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/cli/scan"
+	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/wire"
+)
+
+// A search counts all matches, but keeps only the first ones.
+const (
+	matchesMax      = 1000
+	matchesBytesMax = 8 << 20
+)
+
+// searchWait is how long the first response waits for the result, so that a short search shows no progress.
+const searchWait = 100 * time.Millisecond
+
+// searchQuery selects one page of the matches in a table.
+type searchQuery struct {
+	location
+	Filter     string `json:"filter"`
+	Sort       string `json:"sort"`
+	Descending bool   `json:"descending"`
+	// Run identifies the search. The page changes it to start another one.
+	Run  int `json:"run"`
+	Page int `json:"page"` // from 0
+}
+
+// matches is one page of what a search has found so far.
+type matches struct {
+	grid
+	Index    uint64 `json:"index"` // log index of the state that is searched
+	Size     int    `json:"size"`  // entries in the whole table
+	Searched int    `json:"searched"`
+	Matched  int    `json:"matched"`
+	Kept     int    `json:"kept"` // matches on all pages
+	Skip     int    `json:"skip"` // matches on earlier pages
+	PerPage  int    `json:"perPage"`
+	Running  bool   `json:"running"`
+	// Warnings says why there may be more matches, unless the user has stopped the search.
+	Warnings []string `json:"warnings"`
+}
+
+// A search reads one version of a table in the background.
+type search struct {
+	*shell.Search
+	run   int
+	path  command.Path
+	index uint64
+	size  int
+	done  chan struct{}
+	err   error // set before done is closed
+}
+
+// search returns the matches of the tab's search, and starts that if it is new.
+func (c *Console) search(ctx context.Context, p *tab, q searchQuery) (matches, error) {
+	p.searchMu.Lock()
+	defer p.searchMu.Unlock()
+	if p.search != nil && q.Run < p.search.run {
+		return matches{}, errors.New("a later search has begun") // the page ignores this response
+	}
+	if p.search == nil || q.Run > p.search.run {
+		p.search = nil
+		started, err := c.startSearch(p.beginJob(), q)
+		if err != nil {
+			return matches{}, err
+		}
+		p.search = started
+		select {
+		case <-started.done:
+		case <-time.After(searchWait):
+		}
+	}
+	out := p.search.page(q.Page)
+	return out, c.addExpiries(ctx, q.Object, p.search.path, out.Rows)
+}
+
+func (c *Console) startSearch(ctx context.Context, q searchQuery) (s *search, err error) {
+	s = &search{run: q.Run, done: make(chan struct{})}
+	if s.path, err = q.keys(); err != nil {
+		return nil, err
+	}
+	criteria := shell.Criteria{Filter: q.Filter, Sort: q.Sort, Descending: q.Descending}
+	if s.Search, err = shell.NewSearch(ctx, criteria, matchesMax, matchesBytesMax); err != nil {
+		return nil, err
+	}
+	cursor := staleSource(ctx, c.client).Open(q.Object)
+	first, err := cursor.Page(scan.All(s.path))
+	if err != nil {
+		return nil, err
+	}
+	if first.Scalar != nil {
+		return nil, errors.New("only a table can be filtered or sorted")
+	}
+	s.index = cursor.Index()
+	s.size = first.Size
+	go func() {
+		defer close(s.done)
+		defer cursor.Close()
+		if err := s.Scan(ctx, cursor, s.path, first); ctx.Err() == nil {
+			s.err = err
+		}
+	}()
+	return s, nil
+}
+
+// staleSource reads pages from the connected node, and so works without a quorum.
+func staleSource(ctx context.Context, c *client.Client) scan.Source {
+	return scan.Source{
+		Query: func(query []byte, _ bool) (command.Result, error) {
+			return c.Exec(ctx, wire.OpQuery, wire.Stale, query)
+		},
+		Post: func(query []byte) { c.Do(wire.OpQuery, wire.Stale, 0, query, func(command.Result, error) {}) },
+	}
+}
+
+// page returns the nth page of the matches, or else the last.
+func (s *search) page(n int) matches {
+	out := matches{Index: s.index, Size: s.size, PerPage: rowsPerPage}
+	var failure []string
+	select {
+	case <-s.done:
+		if s.err != nil {
+			failure = append(failure, "the search is incomplete: "+s.err.Error())
+		}
+	default:
+		out.Running = true
+	}
+	result := s.Result()
+	if result.Searched < s.size { // a later row may have the field
+		result.Absent = nil
+	}
+	out.Searched = result.Searched
+	out.Matched = result.Matched
+	out.Kept = len(result.Matches)
+	out.Warnings = harmless(slices.Concat(failure, result.Warnings()))
+	out.Skip = min(max(n, 0), max(out.Kept-1, 0)/rowsPerPage) * rowsPerPage
+	var entries []entry
+	for _, m := range result.Matches[out.Skip:min(out.Skip+rowsPerPage, out.Kept)] {
+		entries = append(entries, entry{m.Entry, m.Size})
+	}
+	out.grid = gridOf(entries, len(s.path) > 0)
+	return out
+}

@@ -1,0 +1,82 @@
+package page
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/cli/top"
+)
+
+const (
+	// trendSpan is how far back the charts reach.
+	trendSpan = 15 * time.Minute
+	// sampleEvery is the interval between statuses while no page polls, as when it is in the background.
+	sampleEvery = 2 * time.Second
+)
+
+// A sample is one point of the charts. A figure is missing if no node reported it.
+type sample struct {
+	At     int64            `json:"at"` // in Unix milliseconds
+	Calls  *float64         `json:"calls,omitempty"`
+	Failed *float64         `json:"failed,omitempty"`
+	P99    *float64         `json:"p99,omitempty"`
+	State  *int64           `json:"state,omitempty"`
+	Quota  int64            `json:"quota,omitempty"`
+	Memory map[string]int64 `json:"memory,omitempty"` // the used part of each node's memory budget, by name
+}
+
+func sampleOf(v *top.View, s *client.Status) sample {
+	out := sample{Memory: map[string]int64{}}
+	if rate := v.Rate; v.Seconds > 0 { // a copy, so that the sample doesn't retain the view
+		out.Calls = &rate.CallsPerSecond
+		out.Failed = &rate.FailedPerSecond
+		out.P99 = rate.P99Ms
+	}
+	if s.State != nil {
+		bytes := s.State.Bytes
+		out.State = &bytes
+		out.Quota = s.State.Quota
+	}
+	for _, n := range s.Nodes {
+		for _, part := range n.Memory {
+			out.Memory[n.Name] += part.Bytes
+		}
+	}
+	return out
+}
+
+// A trend holds the samples of the last trendSpan, at most one for each lookEvery.
+type trend []sample
+
+func (t trend) with(s sample, now time.Time) trend {
+	s.At = now.UnixMilli()
+	t = slices.DeleteFunc(t, func(old sample) bool { return old.At > s.At || old.At < s.At-trendSpan.Milliseconds() })
+	if len(t) > 0 && s.At-t[len(t)-1].At < lookEvery.Milliseconds() {
+		return t
+	}
+	return append(t, s)
+}
+
+// keepSampling fetches the status until ctx is done. It pauses once no page has been open for trendSpan.
+func (c *Console) keepSampling(ctx context.Context) {
+	ticker := time.NewTicker(sampleEvery)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		}
+		if time.Since(time.Unix(c.lastRequest.Load(), 0)) > trendSpan {
+			continue
+		}
+		look, cancel := context.WithTimeout(ctx, c.lookTimeout)
+		_, err := c.monitor.look(look, c.client)
+		cancel()
+		if err != nil { // the login is no longer valid
+			c.lastRequest.Store(0)
+		}
+	}
+}
