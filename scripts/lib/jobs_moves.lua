@@ -182,7 +182,7 @@ return function(place_of, idle, delayed, keys)
     self.dead_count = self.dead_count + 1
     emit("dead", job.id, job.tries)
     for _ = 1, math.min(10, self.dead_count - self.options.dead) do -- not all at once: the bound may be far lower now
-      moves.drop_letter(self, (next(self.dead)))
+      moves.drop_letter(self, (assert(next(self.dead))))
       self.dropped_count = (self.dropped_count or 0) + 1
     end
     if job.unique then
