@@ -1,6 +1,7 @@
 --- A ledger of accounts with integer balances (cents, say) that never go negative. A
---- transfer is atomic. Every payment has an idempotency key chosen by the caller: a retry
---- with the same key changes nothing and returns the first result.
+--- transfer is atomic. Every payment has an idempotency key chosen by the caller. If a
+--- payment has succeeded, a retry with its key changes nothing and returns the first result.
+--- A declined payment records no key, so its retry pays once there are funds.
 ---
 --- Keys are kept for 24 hours, up to 10,000,000 of them; `configure` changes both. A
 --- ledger that is full of keys rejects new payments and never drops a key early. Writes
