@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/cli/datadir"
 	"github.com/syncsh/syncsh/internal/server/backup/s3/s3test"
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
@@ -50,7 +51,7 @@ func backUpLoseRestore(t *testing.T, backupLocation string, env []string) {
 	expect(`deployed`, "deploy", "counter")
 	expect(locationPattern+`/syncsh-.*-manual\.snap: the state after`, "backup", backupLocation)
 	expect(locationPattern+`/named\.snap: the state after`, "backup", backupLocation+"/named.snap")
-	if !isURL(backupLocation) {
+	if !datadir.IsURL(backupLocation) {
 		os.Mkdir(filepath.Join(backupLocation, "2026"), 0o700) // if this fails, so does the next command
 	}
 	expect(`the state after`, "backup", backupLocation+"/2026/nested.snap")

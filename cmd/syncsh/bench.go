@@ -13,6 +13,7 @@ import (
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/cli/bench"
 	"github.com/syncsh/syncsh/internal/cli/doctor"
+	"github.com/syncsh/syncsh/internal/cli/render"
 	"github.com/syncsh/syncsh/internal/cli/repl"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
@@ -75,7 +76,7 @@ to the cluster.`,
 					return asInterrupted(ctx, target.explain(err))
 				}
 				if json {
-					return cmp.Or(err, printJSON(report))
+					return cmp.Or(err, render.PrintJSON(report))
 				}
 				return cmp.Or(err, report.WriteText(tty.Stdout))
 			})

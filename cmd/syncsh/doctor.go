@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/syncsh/syncsh/internal/cli/doctor"
+	"github.com/syncsh/syncsh/internal/cli/render"
 	"github.com/syncsh/syncsh/internal/cli/repl"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
@@ -70,7 +71,7 @@ a cluster with a key needs --key-file, or that check is skipped.`,
 				return shell.ErrInterrupted
 			}
 			if json {
-				return failUnless(report.OK, printJSON(report))
+				return failUnless(report.OK, render.PrintJSON(report))
 			}
 			return failUnless(report.OK, report.Write(tty.Stdout))
 		})

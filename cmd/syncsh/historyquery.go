@@ -13,7 +13,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/syncsh/syncsh/internal/cli/datadir"
 	"github.com/syncsh/syncsh/internal/cli/repl"
+	"github.com/syncsh/syncsh/internal/cli/startup"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/diag"
 	"github.com/syncsh/syncsh/internal/server/history"
@@ -82,7 +84,7 @@ func (f *pastFlags) with(ctx context.Context, run func(ctx context.Context, p *a
 }
 
 func openPast(data string, bar *tty.Bar) (*asked, error) {
-	if err := refuseURL(data); err != nil {
+	if err := datadir.RefuseURL(data); err != nil {
 		return nil, err
 	}
 	p, err := history.Open(data, nil)
@@ -90,9 +92,9 @@ func openPast(data string, bar *tty.Bar) (*asked, error) {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, usage("%v", err)
 	case err != nil:
-		return nil, startError(err)
-	case !isFile(data + "/" + persist.IdentityFile):
-		return nil, notDataDirectory(data)
+		return nil, startup.Error(err)
+	case !datadir.IsFile(data + "/" + persist.IdentityFile):
+		return nil, datadir.NoIdentityError(data)
 	}
 	if bar != nil {
 		p.Progress = func(done, total uint64) {
@@ -177,6 +179,6 @@ func (p *asked) now() (uint64, error) {
 	if err != nil {
 		return 0, fmt.Errorf("the end of the log is unreadable, so the latest state is unknown: %w; use another node's directory, or specify an index up to %d", err, last)
 	}
-	noteTorn(torn) // not a doubt, because a running node may be in the middle of the write
+	datadir.NoteTorn(torn) // not a doubt, because a running node may be in the middle of the write
 	return last, nil
 }

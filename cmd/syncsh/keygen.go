@@ -82,5 +82,5 @@ func addKey(file string, key secure.Key) error {
 	if _, err := secure.ParseKeys([]byte(text)); err != nil {
 		return fmt.Errorf("%s: %w", file, err)
 	}
-	return replaceFile(file, text, info)
+	return wholefile.Replace(file, []byte(text), info)
 }

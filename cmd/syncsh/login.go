@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -299,31 +298,8 @@ func writeLogins(logins []client.Target) error {
 	for _, l := range logins {
 		text.WriteString(l.String() + "\n")
 	}
-	if err := replaceFile(loginsFile(), text.String(), nil); err != nil {
+	if err := wholefile.Replace(loginsFile(), []byte(text.String()), nil); err != nil {
 		return usage("saved logins: %v", err)
 	}
 	return nil
-}
-
-// replaceFile atomically replaces a file's contents, using a synced temporary file. The
-// owner and mode are copied from the like argument; if it is nil, the mode is 0600.
-func replaceFile(file, text string, like os.FileInfo) error {
-	f, err := os.CreateTemp(filepath.Dir(file), "."+filepath.Base(file)+".*") // created with mode 0600
-	if err != nil {
-		return err
-	}
-	defer os.Remove(f.Name()) // no effect after a successful rename
-	_, err = f.WriteString(text)
-	if err == nil && like != nil {
-		if err = keepOwner(f, like); err == nil { // set the owner before the mode grants access to others
-			err = f.Chmod(like.Mode())
-		}
-	}
-	if err == nil {
-		err = f.Sync()
-	}
-	if err := cmp.Or(err, f.Close()); err != nil {
-		return err
-	}
-	return os.Rename(f.Name(), file)
 }

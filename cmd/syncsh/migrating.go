@@ -36,7 +36,7 @@ func migrationsIn(ctx context.Context, s *client.Status, lister migrationLister)
 	defer cancel()
 	list, err := lister(ctx)
 	if err != nil && client.CodeOf(err) != client.CodeDenied {
-		warnings = []string{"could not list the migrations: " + oneLine(err)}
+		warnings = []string{"could not list the migrations: " + tty.OneLine(err)}
 	}
 	return list, warnings
 }

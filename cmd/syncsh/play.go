@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/syncsh/syncsh/internal/cli/repl"
+	"github.com/syncsh/syncsh/internal/cli/startup"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/server/node"
 	"github.com/syncsh/syncsh/internal/webui/page"
@@ -57,7 +58,7 @@ host. Press Ctrl-C to stop.`,
 			defer p.Close()
 			l, err := net.Listen("tcp", addr)
 			if err != nil {
-				return startError(err)
+				return startup.Error(err)
 			}
 			return repl.Interruptible(cmd.Context(), func(ctx context.Context) error {
 				secret := rand.Text()

@@ -5,7 +5,6 @@ package main
 import (
 	"bufio"
 	"bytes"
-	"context"
 	"errors"
 	"io"
 	"os"
@@ -17,6 +16,7 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/cli/startup"
 	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/internal/test/nodetest"
 	"github.com/syncsh/syncsh/luafsm"
@@ -60,33 +60,6 @@ func TestStartWaitsForTheLock(t *testing.T) {
 	p.AwaitLine(t, "msg=ready")
 }
 
-func TestStartUnlocked(t *testing.T) {
-	for name, k := range map[string]struct {
-		lockedAttempts int // number of attempts to start that fail with ErrLocked
-		laterErr       error
-		maxWait        time.Duration
-		want           error
-		waits          int
-	}{
-		"free":          {0, nil, time.Hour, nil, 0},
-		"another error": {0, persist.ErrDamage, time.Hour, persist.ErrDamage, 0},
-		"freed":         {2, nil, time.Hour, nil, 1},
-		"freed, bad":    {1, persist.ErrIdentity, time.Hour, persist.ErrIdentity, 1},
-		"stays locked":  {1 << 30, nil, time.Millisecond, persist.ErrLocked, 1},
-	} {
-		tries, waits := 0, 0
-		err := startUnlocked(context.Background(), k.maxWait, func() error {
-			if tries++; tries <= k.lockedAttempts {
-				return persist.ErrLocked
-			}
-			return k.laterErr
-		}, func(error) { waits++ })
-		if !errors.Is(err, k.want) || waits != k.waits {
-			t.Errorf("%s: %v after %d waits; want %v, %d", name, err, waits, k.want, k.waits)
-		}
-	}
-}
-
 func TestDamageError(t *testing.T) {
 	for err, want := range map[error]int{
 		&persist.DamageError{File: "000001.wal", Offset: 64, Reason: "damaged record"}: exitUsage,
@@ -94,22 +67,22 @@ func TestDamageError(t *testing.T) {
 		luafsm.ErrBadDump: exitUsage,
 		syscall.ENOSPC:    exitFailed,
 		persist.ErrDead:   exitFailed,
-		// The function under test, damageError, leaves a permission error unchanged, so the exit
-		// code is exitFailed. Such an error becomes a usage error only in startError, which is
+		// The function under test, startup.DataError, leaves a permission error unchanged, so the exit
+		// code is exitFailed. Such an error becomes a usage error only in startup.Error, which is
 		// tested below.
 		os.ErrPermission:    exitFailed,
 		io.ErrUnexpectedEOF: exitFailed,
 	} {
-		if got := exitCode(damageError(err)); got != want {
+		if got := exitCode(startup.DataError(err)); got != want {
 			t.Errorf("%v: exit code %d, want %d", err, got, want)
 		}
 	}
 	for _, err := range []error{os.ErrPermission, syscall.ENOTDIR, syscall.EROFS, persist.ErrLocked, persist.ErrUnfinished, persist.ErrIdentity, syscall.EADDRINUSE} {
-		if got := exitCode(startError(err)); got != exitUsage {
+		if got := exitCode(startup.Error(err)); got != exitUsage {
 			t.Errorf("%v at the start: exit code %d, want %d", err, got, exitUsage)
 		}
 	}
-	if got := exitCode(startError(syscall.ENOSPC)); got != exitFailed {
+	if got := exitCode(startup.Error(syscall.ENOSPC)); got != exitFailed {
 		t.Errorf("no space: exit code %d, want %d", got, exitFailed)
 	}
 }

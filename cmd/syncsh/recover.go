@@ -6,16 +6,17 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/syncsh/syncsh/internal/cli/datadir"
+	"github.com/syncsh/syncsh/internal/cli/inspect"
+	"github.com/syncsh/syncsh/internal/cli/render"
+	"github.com/syncsh/syncsh/internal/cli/startup"
 	"github.com/syncsh/syncsh/internal/cli/tty"
-	"github.com/syncsh/syncsh/internal/server/node"
 	"github.com/syncsh/syncsh/internal/server/restore"
 	"github.com/syncsh/syncsh/persist"
-	"github.com/syncsh/syncsh/raft"
 )
 
 type recoverFlags struct {
@@ -80,7 +81,7 @@ func (f *recoverFlags) run() error {
 	defer bar.Clear()
 	begun, err := persist.RecoveryBegun(f.data, nil)
 	if err != nil {
-		return startError(err)
+		return startup.Error(err)
 	}
 	var old *persist.Contents
 	unused := []restore.Damage{} // corrupt snapshots that are skipped
@@ -88,7 +89,7 @@ func (f *recoverFlags) run() error {
 	if !begun {
 		// Check the snapshots' contents too, so that the plan never relies on a corrupt
 		// one.
-		c, err := lookInto(f.data, persist.InspectOptions{FS: barFS(bar, "check", f.data, 1, 2), Deep: true})
+		c, err := datadir.Read(f.data, persist.InspectOptions{FS: datadir.ProgressFS(bar, "check", f.data, 1, 2), Deep: true})
 		bar.Clear()
 		if err != nil {
 			return err
@@ -108,8 +109,8 @@ func (f *recoverFlags) run() error {
 		if old = c; c.LastIndex() == 0 {
 			return usage("%s: %v", f.data, persist.ErrNothing)
 		}
-		if notes = recoveryNotes(c, foreign); !f.json {
-			writePlan(tty.Stdout, c, notes)
+		if notes = inspect.RecoveryNotes(c, foreign); !f.json {
+			inspect.WriteRecoveryPlan(tty.Stdout, c, notes)
 		}
 	} else if !f.json {
 		fmt.Fprintf(tty.Stdout, "%s: resuming an interrupted recovery\n", f.data)
@@ -117,13 +118,13 @@ func (f *recoverFlags) run() error {
 	if !f.yes && !confirmed(os.Stdin) {
 		return usage("not confirmed; nothing was changed")
 	}
-	f.options.FS = barFS(bar, "recover", f.data, 1, 3)
+	f.options.FS = datadir.ProgressFS(bar, "recover", f.data, 1, 3)
 	replaced, err := restore.Recover(f.data, old, f.options)
 	bar.Clear()
 	if err != nil {
-		return startError(err)
+		return startup.Error(err)
 	}
-	c, err := lookInto(f.data, persist.InspectOptions{})
+	c, err := datadir.Read(f.data, persist.InspectOptions{})
 	if err != nil {
 		return err
 	}
@@ -134,78 +135,13 @@ func (f *recoverFlags) run() error {
 	}
 	id := c.Identity
 	if f.json {
-		return printJSON(map[string]any{"data": f.data, "cluster": id.Cluster, "node": id.NodeID.String(), "name": id.Name,
+		return render.PrintJSON(map[string]any{"data": f.data, "cluster": id.Cluster, "node": id.NodeID.String(), "name": id.Name,
 			"index": c.LastIndex(), "replaced": replaced, "unused": unused, "notes": notes})
 	}
 	fmt.Fprintf(tty.Stdout, "new cluster %s, new node %s named %s, its only voter; the log ends at %d\n", id.Cluster, id.NodeID, id.Name, c.LastIndex())
 	fmt.Fprintln(tty.Stdout, addVotersAdvice)
 	fmt.Fprintf(tty.Stdout, "the old files are in %s\n", replaced)
 	return nil
-}
-
-// recoveryNotes returns the reasons to doubt that c is the directory to recover.
-func recoveryNotes(c *persist.Contents, foreign []*persist.ForeignError) []string {
-	notes := append([]string{}, c.Notes...)
-	if c.Torn != nil {
-		notes = append(notes, fmt.Sprintf("an unfinished write at %s@%d will be truncated", c.Torn.File, c.Torn.Offset))
-	}
-	for _, f := range foreign {
-		notes = append(notes, f.Error())
-	}
-	if files := operatorFiles(c); len(files) > 0 {
-		notes = append(notes, "these are not the node's files, but move with its old ones, so move them back if you need them: "+strings.Join(files, ", "))
-	}
-	members := c.Configuration()
-	switch self, _ := members.Member(c.Identity.NodeID); {
-	case members.OnlyVoter(self.ID):
-		notes = append(notes, "this node is already the only voter of its cluster, so it can start without a recovery, unless it has lost calls")
-	case self.Role != raft.Voter:
-		notes = append(notes, "this node is not a voter, so no call waited for it, and its log may be far behind")
-	}
-	return notes
-}
-
-// operatorFiles returns what else a recovery would move out of the directory, such as a key or backups.
-func operatorFiles(c *persist.Contents) []string {
-	names, _ := c.OtherFiles() // the directory has just been listed, and the recovery lists it again
-	return slices.DeleteFunc(names, func(name string) bool {
-		isOwn := node.NoteChecks[name] != nil || slices.Contains([]string{"async", "building", "built"}, name) || strings.HasSuffix(name, ".tmp")
-		stays := name == "lost+found" || strings.HasPrefix(name, "replaced-by-")
-		return isOwn || stays
-	})
-}
-
-func writePlan(w io.Writer, c *persist.Contents, notes []string) {
-	var voters []string
-	for _, m := range c.Configuration().Members {
-		if m.Role == raft.Voter {
-			voters = append(voters, fmt.Sprintf("%s (%s)", m.Name, m.ID))
-		}
-	}
-	id, last, commit := c.Identity, c.LastIndex(), c.HardState.Commit
-	fmt.Fprintf(w, "%s is the directory of node %s (%s), cluster %s\n", c.Path, id.Name, id.NodeID, id.Cluster)
-	fmt.Fprintf(w, "voters: %s\n", strings.Join(voters, ", "))
-	fmt.Fprintf(w, "the log ends at %d and is known to be committed up to %d\n", last, commit)
-	for _, d := range c.Damage {
-		fmt.Fprintf(w, "skipping a corrupt snapshot: %s\n", oneLine(d))
-	}
-	if len(c.Damage) > 0 {
-		from := "the complete log"
-		if c.Snapshot != nil {
-			from = fmt.Sprintf("the snapshot at %d and the log after it", c.Snapshot.Index)
-		}
-		fmt.Fprintf(w, "the state is rebuilt from %s, as it would be at startup\n", from)
-	}
-	for _, text := range notes {
-		fmt.Fprintf(w, "note: %s\n", text)
-	}
-	fmt.Fprintf(w, "recover will make this node the only voter of a new cluster, with a new cluster id and a new node id:\n")
-	fmt.Fprintf(w, "  - all entries up to %d are kept and treated as committed, even those that never were\n", last)
-	fmt.Fprintf(w, "  - entries stored only on other members are lost, even if they were acknowledged\n")
-	fmt.Fprintf(w, "  - sessions end, and the log index jumps past all indexes that the old cluster used\n")
-	fmt.Fprintf(w, "  - the other members can rejoin only with empty directories\n")
-	fmt.Fprintf(w, "  - they have not been contacted: if a majority of them still runs, there will be two clusters\n")
-	fmt.Fprintf(w, "  - the history starts anew, so 'syncsh at' and 'blame' find earlier calls only in the old files\n")
 }
 
 func confirmed(in io.Reader) bool {

@@ -1,16 +1,18 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/syncsh/syncsh/internal/cli/backupfile"
+	"github.com/syncsh/syncsh/internal/cli/datadir"
+	"github.com/syncsh/syncsh/internal/cli/render"
+	"github.com/syncsh/syncsh/internal/cli/startup"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/server/backup"
 	"github.com/syncsh/syncsh/internal/server/node"
@@ -57,68 +59,68 @@ stored are not changed.`,
 			}
 			// An invalid name or address would be stored and make the directory unusable.
 			if err := node.CheckMember(name, addr); err != nil {
-				return startError(err)
+				return startup.Error(err)
 			}
 			bar := newBar(json)
 			defer bar.Clear()
 			// Prefer the data directory's file system: the temp directory may be too small.
 			tempDirs := []string{filepath.Dir(filepath.Clean(data)), data, os.TempDir()}
-			found, err := findBackup(cmd.Context(), args[0], tempDirs, bar)
+			found, err := backupfile.Find(cmd.Context(), args[0], tempDirs, bar)
 			if err != nil {
 				return err
 			}
-			defer found.remove()
-			if info, err := os.Stat(found.path); err == nil && info.IsDir() {
-				if id, _ := persist.ReadIdentity(found.path); id.NodeID != 0 {
+			defer found.Remove()
+			if info, err := os.Stat(found.Path); err == nil && info.IsDir() {
+				if id, _ := persist.ReadIdentity(found.Path); id.NodeID != 0 {
 					return usage("%s is a data directory, not a directory of backups; to start a new cluster from it, use 'syncsh recover'", args[0])
 				}
-				if snapshots, _ := filepath.Glob(filepath.Join(found.path, "*"+backup.Suffix)); len(snapshots) > 0 {
+				if snapshots, _ := filepath.Glob(filepath.Join(found.Path, "*"+backup.Suffix)); len(snapshots) > 0 {
 					return usage("%s has other files of a node, so no backup is chosen from it; name a snapshot, such as %s", args[0], snapshots[len(snapshots)-1])
 				}
 				return usage("%s has no backups", args[0])
 			}
-			v, err := found.verify(barFS(bar, "check", found.path, 2, 3))
+			v, err := found.Verify(datadir.ProgressFS(bar, "check", found.Path, 2, 3))
 			if err != nil {
 				return err
 			}
 			if !v.OK {
-				return fmt.Errorf("%s is corrupt: %s", found.location, v.Damage[0].Text)
+				return fmt.Errorf("%s is corrupt: %s", found.Location, v.Damage[0].Text)
 			}
-			for _, text := range append(v.Notes, found.misnamed(v)...) {
-				found.warn(text)
+			for _, text := range append(v.Notes, found.Misnamed(v)...) {
+				found.Warn(text)
 			}
-			if why := found.laterEntries(cmd.Context(), v.Snapshots[0].Index); why != "" {
-				found.warn(fmt.Sprintf("%s is a snapshot in a data directory, whose log is not restored: %s; 'syncsh recover' keeps those entries if the log is readable", found.location, why))
+			if why := found.LaterEntries(cmd.Context(), v.Snapshots[0].Index); why != "" {
+				found.Warn(fmt.Sprintf("%s is a snapshot in a data directory, whose log is not restored: %s; 'syncsh recover' keeps those entries if the log is readable", found.Location, why))
 			}
 			if text := backup.DataWarning(data); text != "" {
-				found.warn(text)
+				found.Warn(text)
 			}
 			leftOut := 0
 			if !users {
 				leftOut, o.ForgetUsers = v.Snapshots[0].Users, true
 			}
-			o.FS = barFS(bar, "restore", found.path, 0, 1)
-			r, err := restore.Backup(found.path, data, name, addr, o)
+			o.FS = datadir.ProgressFS(bar, "restore", found.Path, 0, 1)
+			r, err := restore.Backup(found.Path, data, name, addr, o)
 			bar.Clear()
 			if errors.Is(err, persist.ErrNotEmpty) {
 				err = usage("%v; restore requires a new or empty directory", err)
 			}
 			if err != nil {
-				return startError(err)
+				return startup.Error(err)
 			}
 			if ahead := r.ClockAhead.Round(time.Second); ahead > 0 && !o.ResetClock {
-				found.warn(fmt.Sprintf("the log clock is %v ahead of this host's clock; --reset-clock would set it back", ahead))
+				found.Warn(fmt.Sprintf("the log clock is %v ahead of this host's clock; --reset-clock would set it back", ahead))
 			}
 			if json {
-				result := map[string]any{"data": data, "backup": found.location, "index": r.Index, "digest": r.Digest, "cluster": r.Cluster,
+				result := map[string]any{"data": data, "backup": found.Location, "index": r.Index, "digest": r.Digest, "cluster": r.Cluster,
 					"node": r.Node.String(), "name": name, "users_left_out": leftOut, "next_index": r.NextIndex, "clock_reset": r.ClockReset}
-				if len(found.warnings) > 0 {
-					result["warnings"] = found.warnings
+				if len(found.Warnings) > 0 {
+					result["warnings"] = found.Warnings
 				}
-				return printJSON(result)
+				return render.PrintJSON(result)
 			}
-			if found.location != args[0] {
-				fmt.Fprintf(tty.Stdout, "restored %s\n", found.location)
+			if found.Location != args[0] {
+				fmt.Fprintf(tty.Stdout, "restored %s\n", found.Location)
 			}
 			digest := r.Digest
 			if leftOut > 0 { // it differs from the backup's, which verify prints
@@ -148,45 +150,6 @@ stored are not changed.`,
 // addVotersAdvice follows a restore or recovery, because nodes that merely join stay learners.
 const addVotersAdvice = "to add voters, run 'syncsh settings voters 3', or the number that you want, and start the other nodes with --join;\n" +
 	"if the setting autopilot is 0, also run 'syncsh member promote' for each"
-
-// laterEntries describes the log entries after index that a data directory around the backup has,
-// or may have. It returns "" if there are none.
-func (b foundBackup) laterEntries(ctx context.Context, index uint64) string {
-	isSnapshot := func(file string) bool { return strings.HasPrefix(filepath.Base(file), "snapshot-") }
-	if isURL(b.location) {
-		if isSnapshot(b.location) {
-			return "it was not read, and may have later entries"
-		}
-		return ""
-	}
-	file, err := filepath.EvalSymlinks(b.path)
-	if err != nil {
-		return "" // the restore fails too
-	}
-	const unreadable = "it could not be read in full, and may have later entries"
-	why := ""
-	// The parent is the data directory if the file is in a subdirectory, such as the history.
-	for _, dir := range []string{filepath.Dir(file), filepath.Join(filepath.Dir(file), "..")} {
-		files, _ := backup.Dir(dir).List(ctx)
-		if !isDataDirectory(files) {
-			continue
-		}
-		c, err := persist.Inspect(dir, persist.InspectOptions{Beside: true})
-		switch {
-		case err != nil || c.Identity.NodeID == 0:
-			if isSnapshot(file) { // otherwise the directory may belong to another program
-				why = unreadable
-			}
-		case uint64(c.LastIndex()) > index:
-			return fmt.Sprintf("it continues from index %d to %d", index, c.LastIndex())
-		case c.Read != persist.ReadAll:
-			return unreadable
-		default:
-			return ""
-		}
-	}
-	return why
-}
 
 func addAfterIndexFlag(cmd *cobra.Command, o *restore.Options) {
 	cmd.Flags().Uint64Var(&o.AfterIndex, "after-index", 0, "start the new log above this index; needed if clients have used a cluster from another restore or recovery since")

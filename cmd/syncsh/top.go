@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/cli/render"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/top"
 	"github.com/syncsh/syncsh/internal/cli/tty"
@@ -57,7 +58,7 @@ one interval. docs/MONITORING.md explains each column.`,
 				return err
 			}
 			if f.json {
-				return printJSON(v)
+				return render.PrintJSON(v)
 			}
 			for _, line := range v.Lines(top.Layout{Colours: tty.Is(os.Stdout) && tty.Colours()}) {
 				fmt.Fprintln(tty.Stdout, line)

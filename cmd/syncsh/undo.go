@@ -13,6 +13,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/cli/datadir"
+	"github.com/syncsh/syncsh/internal/cli/render"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/cli/undo"
@@ -134,7 +136,7 @@ endanger a node on the same host. The repair must fit the quota and the budget o
 		if err := fromEnv(cmd.Flags(), "data"); err != nil {
 			return err
 		}
-		if err := checkDataDirectory(o.Data); err != nil {
+		if err := datadir.Check(o.Data); err != nil {
 			return err
 		}
 		if err := parseMistake(&o.Request, args, filters, keep); err != nil {
@@ -152,25 +154,12 @@ endanger a node on the same host. The repair must fit the quota and the budget o
 			o.Confirm = func() error { return confirmDifferences(ctx, yes, !f.json && tty.Is(os.Stdin)) }
 			report, err := undo.Run(ctx, c, o)
 			if f.json && len(report.Mistakes) > 0 {
-				return errors.Join(err, printJSON(report))
+				return errors.Join(err, render.PrintJSON(report))
 			}
 			return err
 		})
 	}
 	return cmd
-}
-
-func checkDataDirectory(data string) error {
-	if data == "" {
-		return usage("--data is required: specify a node's data directory")
-	}
-	if err := refuseURL(data); err != nil {
-		return err
-	}
-	if !isFile(data + "/" + persist.IdentityFile) {
-		return notDataDirectory(data)
-	}
-	return nil
 }
 
 func parseIndex(text string) (uint64, error) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/cli/deploy"
+	"github.com/syncsh/syncsh/internal/cli/render"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/zones"
 )
@@ -31,7 +32,7 @@ the rules are from.`,
 			return err
 		}
 		releases := map[string]string{}
-		w := newTable(tty.Stdout)
+		w := tty.NewTable(tty.Stdout)
 		fmt.Fprintln(w, "SCRIPT\tRELEASE")
 		for _, s := range d.Scripts {
 			if rules, ok := zones.Find(s.Source); ok {
@@ -40,7 +41,7 @@ the rules are from.`,
 			}
 		}
 		if f.json {
-			return printJSON(map[string]any{"scripts": releases, "built_in": zones.BuiltIn().Release})
+			return render.PrintJSON(map[string]any{"scripts": releases, "built_in": zones.BuiltIn().Release})
 		}
 		fmt.Fprintf(w, "(built in)\t%s\n", zones.BuiltIn().Release)
 		return w.Flush()

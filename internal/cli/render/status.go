@@ -1,5 +1,5 @@
 // Package render formats a cluster's status, members, objects and scripts as text,
-// for the command line and the REPL.
+// for the command line and the REPL. It also prints the result of a command that has --json.
 package render
 
 import (

@@ -41,6 +41,11 @@ type UsageError struct{ Text string }
 
 func (e *UsageError) Error() string { return e.Text }
 
+// Usagef returns a UsageError with a formatted text.
+func Usagef(format string, args ...any) error {
+	return &UsageError{Text: fmt.Sprintf(format, args...)}
+}
+
 // errorTextMax bounds the displayed length of an error, since scripts can raise strings of
 // any size. The state machine's own messages are shorter.
 const errorTextMax = 8 << 10

@@ -1,5 +1,8 @@
-// Package wholefile writes small files so that a failure, such as a full disk, leaves no empty
-// or partial file behind. It does not protect against a crash during the write.
+// Package wholefile writes files so that a failure, such as a full disk, leaves no empty or
+// partial file behind.
+//
+// Create and Write write small files in place, so they don't protect against a crash during the
+// write. CreateStaged and Replace do, by way of a temporary file in the same directory.
 package wholefile
 
 import (

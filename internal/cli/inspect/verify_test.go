@@ -1,10 +1,12 @@
-package main
+package inspect
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"testing"
 
+	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/persist"
 )
 
@@ -29,7 +31,8 @@ func TestVerifyWithoutPermission(t *testing.T) {
 	if dir.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := verifyPath(data, closedHistory{persist.OSFS()}); exitCode(err) != exitUsage {
-		t.Errorf("exit code %d: %v", exitCode(err), err)
+	_, err = Verify(data, closedHistory{persist.OSFS()})
+	if _, ok := errors.AsType[*shell.UsageError](err); !ok {
+		t.Errorf("got %v, want a usage error", err)
 	}
 }

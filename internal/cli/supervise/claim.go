@@ -1,4 +1,4 @@
-package main
+package supervise
 
 import (
 	"context"
@@ -15,11 +15,9 @@ import (
 	"time"
 
 	"github.com/rogpeppe/go-internal/lockedfile"
-	"github.com/spf13/pflag"
 
-	"github.com/syncsh/syncsh/client"
-	"github.com/syncsh/syncsh/internal/command"
-	"github.com/syncsh/syncsh/internal/diag"
+	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/cli/startup"
 	"github.com/syncsh/syncsh/internal/server/service"
 	"github.com/syncsh/syncsh/persist"
 )
@@ -32,8 +30,8 @@ import (
 // long time to load its state, and a standby must know meanwhile what it is waiting for.
 
 const (
-	// claimDir is the subdirectory of the data directory that has the claim.
-	claimDir = "supervised"
+	// ClaimDir is the subdirectory of the data directory that has the claim.
+	ClaimDir = "supervised"
 	// standbyPoll is how often a standby tries to take over.
 	standbyPoll = 100 * time.Millisecond
 )
@@ -47,8 +45,8 @@ type holder struct {
 	Stopping bool              `json:"stopping,omitempty"`
 }
 
-// A claim is the right to run the node of a data directory. A nil claim does nothing.
-type claim struct {
+// A Claim is the right to run the node of a data directory. A nil claim does nothing.
+type Claim struct {
 	dir string
 	log *slog.Logger
 
@@ -57,29 +55,16 @@ type claim struct {
 	lock io.Closer // nil unless this process has the claim
 }
 
-// sharedOptions returns the flags that processes must agree on to share a node.
-func sharedOptions(fs *pflag.FlagSet) map[string]string {
-	options := map[string]string{}
-	fs.VisitAll(func(f *pflag.Flag) { options[f.Name] = f.Value.String() })
-	delete(options, "data") // it is the same directory, however it is spelled
-	for _, name := range []string{"key-file", "cert", "cert-key"} {
-		if path, err := filepath.Abs(options[name]); err == nil && options[name] != "" {
-			options[name] = path
-		}
-	}
-	return options
-}
-
-// awaitTurn returns once this process may start the node, and stands by until then. It returns
+// AwaitTurn returns once this process may start the node, and stands by until then. It returns
 // a nil claim for a node that keeps nothing on disk: a takeover would lose its state.
 //
 // If the standby has deployed the startup files, they are removed from conf. Offering them again
 // under the same name would undo a newer version that another process has deployed since.
-func awaitTurn(ctx context.Context, conf *service.Config, options map[string]string) (*claim, error) {
+func AwaitTurn(ctx context.Context, conf *service.Config, options map[string]string) (*Claim, error) {
 	if conf.Data == "" || conf.Durability == "memory" {
 		return nil, nil
 	}
-	c := &claim{dir: filepath.Join(conf.Data, claimDir), log: conf.Logger, self: holder{PID: os.Getpid(), Options: options}}
+	c := &Claim{dir: filepath.Join(conf.Data, ClaimDir), log: conf.Logger, self: holder{PID: os.Getpid(), Options: options}}
 	s := &standby{conf: conf, rejected: make(chan error, 1)}
 	defer s.detach()
 	for agreed := time.Now(); ; {
@@ -98,8 +83,8 @@ func awaitTurn(ctx context.Context, conf *service.Config, options map[string]str
 		case conflict == "":
 			agreed = time.Now()
 			s.attach(ctx, other)
-		case time.Since(agreed) > lockWaitMax: // by now it would have noticed if its program had ended
-			return nil, usage("data directory %s: %v, whose node has %s", conf.Data, persist.ErrLocked, conflict)
+		case time.Since(agreed) > startup.LockWaitMax: // by now it would have noticed if its program had ended
+			return nil, shell.Usagef("data directory %s: %v, whose node has %s", conf.Data, persist.ErrLocked, conflict)
 		}
 		select {
 		case err := <-s.rejected:
@@ -124,7 +109,7 @@ func (h *holder) conflict(options map[string]string) string {
 
 // openHolder opens the holder's description and locks it. The claim changes hands only under
 // this lock, so nobody reads the description that an earlier holder left behind.
-func (c *claim) openHolder() (*lockedfile.File, error) {
+func (c *Claim) openHolder() (*lockedfile.File, error) {
 	if err := persist.OSFS().MkdirAll(c.dir); err != nil {
 		return nil, err
 	}
@@ -132,7 +117,7 @@ func (c *claim) openHolder() (*lockedfile.File, error) {
 }
 
 // take takes the claim, or else returns its holder.
-func (c *claim) take() (*holder, error) {
+func (c *Claim) take() (*holder, error) {
 	file, err := c.openHolder()
 	if err != nil {
 		return nil, err
@@ -154,7 +139,7 @@ func (c *claim) take() (*holder, error) {
 	return nil, nil
 }
 
-func (c *claim) describe(file *lockedfile.File) error {
+func (c *Claim) describe(file *lockedfile.File) error {
 	if err := file.Truncate(0); err != nil {
 		return err
 	}
@@ -162,7 +147,7 @@ func (c *claim) describe(file *lockedfile.File) error {
 }
 
 // publish changes this process's description, if it still has the claim.
-func (c *claim) publish(change func(*holder)) {
+func (c *Claim) publish(change func(*holder)) {
 	if c == nil {
 		return
 	}
@@ -181,8 +166,8 @@ func (c *claim) publish(change func(*holder)) {
 	}
 }
 
-// release lets a standby take over.
-func (c *claim) release() {
+// Release lets a standby take over.
+func (c *Claim) Release() {
 	if c == nil {
 		return
 	}
@@ -190,80 +175,4 @@ func (c *claim) release() {
 	defer c.mu.Unlock()
 	c.lock.Close() // nothing was written to it
 	c.lock = nil
-}
-
-// A standby serves its parent with another process's node.
-type standby struct {
-	conf     *service.Config
-	rejected chan error // the error of the deploy
-
-	following holder // the zero value until it has attached
-	stop      context.CancelFunc
-	running   sync.WaitGroup
-}
-
-// attach starts to follow the holder's node once that is ready, unless it is doing so already.
-func (s *standby) attach(ctx context.Context, h *holder) {
-	if h.Addr == "" || h.Addr == s.following.Addr && h.PID == s.following.PID {
-		return
-	}
-	s.detach()
-	s.following = *h
-	ctx, s.stop = context.WithCancel(ctx)
-	s.running.Go(func() {
-		if err := s.follow(ctx, h); err != nil && ctx.Err() == nil {
-			select {
-			case s.rejected <- err:
-			default: // an earlier error ends the standby
-			}
-		}
-	})
-}
-
-func (s *standby) detach() {
-	if s.stop != nil {
-		s.stop()
-		s.running.Wait()
-	}
-}
-
-// follow deploys this process's startup files, which may be newer than the holder's, and then
-// reports the members until ctx is done.
-func (s *standby) follow(ctx context.Context, h *holder) error {
-	conf := client.Config{Addrs: []string{h.Addr}, KeyFile: s.conf.KeyFile, Name: "standby"}
-	var c *client.Client
-	err := untilAvailable(ctx, func() (err error) { c, err = client.Dial(ctx, conf); return err })
-	if err != nil {
-		return fmt.Errorf("connecting to the running node: %w", err)
-	}
-	defer c.Close()
-	if len(s.conf.Scripts) > 0 {
-		if err := untilAvailable(ctx, func() error { return s.deploy(ctx, c) }); err != nil {
-			return fmt.Errorf("deploying the startup files: %w", err)
-		}
-		s.conf.Scripts = nil
-	}
-	s.conf.Logger.Info("another process runs this node; standing by", "pid", h.PID)
-	tellMembers(ctx, c, h.Addr, h.PID)
-	return nil
-}
-
-func (s *standby) deploy(ctx context.Context, c *client.Client) error {
-	return c.DeployAtStart(ctx, s.following.Name, s.conf.Scripts, func(line string) {
-		if d, warns := diag.Parse(line); warns {
-			s.conf.Logger.Warn(d.Message())
-		} else {
-			s.conf.Logger.Info("deployed", "what", line)
-		}
-	})
-}
-
-// untilAvailable retries a request until it succeeds, the cluster rejects it or ctx is done.
-func untilAvailable(ctx context.Context, request func() error) error {
-	for {
-		err := request()
-		if client.CodeOf(err).Retry() == command.Never || !pauseFor(ctx, membersPoll) {
-			return err
-		}
-	}
 }

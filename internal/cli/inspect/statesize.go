@@ -1,9 +1,10 @@
-package main
+package inspect
 
 import (
 	"fmt"
 	"io"
 
+	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/server/node"
 	"github.com/syncsh/syncsh/internal/wire"
 	"github.com/syncsh/syncsh/luafsm"
@@ -51,7 +52,7 @@ func (u *stateSizeView) write(w io.Writer) {
 		return
 	}
 	fmt.Fprintf(w, "\nstate at index %d: %d bytes\n", u.Index, u.Bytes)
-	t := newTable(w)
+	t := tty.NewTable(w)
 	fmt.Fprintln(t, "OBJECT\tBYTES")
 	for _, o := range u.Objects {
 		fmt.Fprintf(t, "%s\t%d\n", o.Name, o.Bytes)

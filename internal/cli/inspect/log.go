@@ -1,4 +1,4 @@
-package main
+package inspect
 
 import (
 	"cmp"
@@ -33,34 +33,6 @@ type logEntry struct {
 type logCommand struct {
 	Index uint64 `json:"index"`
 	shell.LogCommand
-}
-
-type config struct {
-	Members  []member `json:"members"`
-	Outgoing []string `json:"outgoing,omitempty"`
-	Removed  []string `json:"removed,omitempty"`
-}
-
-type member struct {
-	Name string `json:"name"`
-	ID   string `json:"id"`
-	Addr string `json:"addr"`
-	Role string `json:"role"`
-}
-
-func idTexts(ids []raft.ID) (out []string) {
-	for _, id := range ids {
-		out = append(out, id.String())
-	}
-	return out
-}
-
-func configOf(c raft.Configuration) *config {
-	out := &config{Members: []member{}, Outgoing: idTexts(c.Outgoing), Removed: idTexts(c.Removed)}
-	for _, m := range c.Members {
-		out.Members = append(out.Members, member{m.Name, m.ID.String(), m.Addr, m.Role.String()})
-	}
-	return out
 }
 
 func decodeEntry(e raft.Entry, commit raft.Index) logEntry {
@@ -141,30 +113,31 @@ func (l *logEntry) write(w io.Writer) {
 	}
 }
 
-type logRange struct {
-	from, to uint64
-	json     bool
+// A Range selects log indexes, including both ends. A From of 0 starts after the newest snapshot, and a
+// To of 0 ends with the log.
+type Range struct {
+	From, To uint64
 }
 
-func (r logRange) includes(e raft.Entry) bool {
-	return uint64(e.Index) >= r.from && (r.to == 0 || uint64(e.First()) <= r.to)
+func (r Range) includes(e raft.Entry) bool {
+	return uint64(e.Index) >= r.From && (r.To == 0 || uint64(e.First()) <= r.To)
 }
 
 // excludes reports whether c is outside the range, which may start or end within a batch.
-func (r logRange) excludes(c logCommand) bool {
-	return c.Index < r.from || r.to > 0 && c.Index > r.to
+func (r Range) excludes(c logCommand) bool {
+	return c.Index < r.From || r.To > 0 && c.Index > r.To
 }
 
 // startsBefore reports whether the flags ask for entries up to the given snapshot.
-func (r logRange) startsBefore(s *raft.SnapshotMeta) bool {
-	first := cmp.Or(r.from, r.to)
+func (r Range) startsBefore(s *raft.SnapshotMeta) bool {
+	first := cmp.Or(r.From, r.To)
 	return s != nil && first > 0 && first <= uint64(s.Index)
 }
 
 // printLog prints a data directory's log. JSON output is an array, one entry per line.
-func printLog(w io.Writer, c *persist.Contents, r logRange) error {
-	if r.to > 0 && r.from > r.to {
-		return usage("--from %d is greater than --to %d", r.from, r.to)
+func printLog(w io.Writer, c *persist.Contents, r Range, asJSON bool) error {
+	if r.To > 0 && r.From > r.To {
+		return shell.Usagef("--from %d is greater than --to %d", r.From, r.To)
 	}
 	sep := "["
 	show := func(e raft.Entry, commit raft.Index) error {
@@ -173,7 +146,7 @@ func printLog(w io.Writer, c *persist.Contents, r logRange) error {
 		}
 		l := decodeEntry(e, commit)
 		l.Commands = slices.DeleteFunc(l.Commands, r.excludes)
-		if !r.json {
+		if !asJSON {
 			l.write(w)
 		} else if _, err := io.WriteString(w, sep); err != nil {
 			return err
@@ -193,23 +166,23 @@ func printLog(w io.Writer, c *persist.Contents, r logRange) error {
 		}
 	}
 	none := sep == "["
-	if r.json && none {
+	if asJSON && none {
 		fmt.Fprintln(w, "[]")
-	} else if r.json {
+	} else if asJSON {
 		fmt.Fprintln(w, "]")
 	}
 	switch n := len(c.Entries); {
 	case r.startsBefore(c.Snapshot): // visitEarlier has named what is missing
 	case n == 0 && c.Snapshot != nil:
 		fmt.Fprintf(tty.Stderr, "syncsh: no entries after the newest snapshot, which is at index %d\n", c.Snapshot.Index)
-	case n > 0 && r.from > uint64(c.LastIndex()):
+	case n > 0 && r.From > uint64(c.LastIndex()):
 		fmt.Fprintf(tty.Stderr, "syncsh: no entries in that range; the log ends at index %d\n", c.LastIndex())
 	case n > 0 && none: // the start of the log is lost
 		fmt.Fprintf(tty.Stderr, "syncsh: no entries in that range; the first readable entry is at index %d\n", c.Entries[0].First())
-	case n > 0 && c.Snapshot != nil && r.from == 0:
+	case n > 0 && c.Snapshot != nil && r.From == 0:
 		fmt.Fprintf(tty.Stderr, "syncsh: entries up to the newest snapshot, which is at index %d, are not shown without --from\n", c.Snapshot.Index)
 	}
-	if last := uint64(c.LastIndex()); !none && r.to > last {
+	if last := uint64(c.LastIndex()); !none && r.To > last {
 		fmt.Fprintf(tty.Stderr, "syncsh: the log ends at index %d, before --to\n", last)
 	}
 	return historyErr
@@ -219,14 +192,14 @@ var errRangeEnd = errors.New("end of the range")
 
 // visitEarlier visits the entries of r up to the newest snapshot, which may be in the history, and
 // reports those that are missing.
-func visitEarlier(c *persist.Contents, r logRange, visit func(e raft.Entry, commit raft.Index) error) error {
+func visitEarlier(c *persist.Contents, r Range, visit func(e raft.Entry, commit raft.Index) error) error {
 	past, err := persist.OpenPast(c.Path, nil)
 	if err != nil {
 		return err
 	}
-	next, last := raft.Index(max(r.from, 1)), c.Snapshot.Index
-	if r.to > 0 {
-		last = min(last, raft.Index(r.to))
+	next, last := raft.Index(max(r.From, 1)), c.Snapshot.Index
+	if r.To > 0 {
+		last = min(last, raft.Index(r.To))
 	}
 	var unreadable error // the missing entries may be in such a file
 	missingUpTo := func(index raft.Index) {

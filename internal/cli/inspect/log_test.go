@@ -1,4 +1,4 @@
-package main
+package inspect
 
 import (
 	"bytes"
@@ -54,7 +54,7 @@ func TestLogRangeWithinABatch(t *testing.T) {
 	log := &persist.Contents{Recovered: persist.Recovered{Entries: []raft.Entry{{Index: 9, Term: 2, Span: 4, Kind: raft.EntryBatch, Data: data}}}}
 	for _, asJSON := range []bool{false, true} {
 		var out bytes.Buffer
-		if err := printLog(&out, log, logRange{from: 7, to: 8, json: asJSON}); err != nil {
+		if err := printLog(&out, log, Range{From: 7, To: 8}, asJSON); err != nil {
 			t.Fatal(err)
 		}
 		got := out.String()

@@ -1,0 +1,36 @@
+package main
+
+import (
+	"github.com/spf13/pflag"
+
+	"github.com/syncsh/syncsh/internal/cli/backupfile"
+	"github.com/syncsh/syncsh/internal/server/backup"
+)
+
+// scheduleFlags configure the automatic backups of a node.
+type scheduleFlags struct {
+	to       string
+	schedule backup.Schedule
+}
+
+func (f *scheduleFlags) add(fs *pflag.FlagSet) {
+	fs.StringVar(&f.to, "backup-to", "", "back up the cluster automatically to this directory or s3://BUCKET/PREFIX")
+	fs.DurationVar(&f.schedule.Every, "backup-every", backup.DefaultEvery, "time between automatic backups (skipped if nothing has changed)")
+	fs.IntVar(&f.schedule.Keep, "backup-keep", backup.DefaultKeep, "number of automatic backups to keep")
+}
+
+// check validates the flags without accessing the destination. A node must start even if
+// the destination is unavailable; it then raises an alarm.
+func (f *scheduleFlags) check(fs *pflag.FlagSet) (err error) {
+	switch {
+	case f.to == "" && (fs.Changed("backup-to") || fs.Changed("backup-every") || fs.Changed("backup-keep")):
+		return usage("automatic backups need a destination: --backup-to DIR or s3://BUCKET/PREFIX")
+	case f.schedule.Every < backup.EveryMin:
+		return usage("--backup-every %v: must be at least 1s", f.schedule.Every)
+	case f.schedule.Keep < 1:
+		return usage("--backup-keep %d: must be at least 1", f.schedule.Keep)
+	case f.to != "":
+		f.schedule.Store, err = backupfile.OpenStore(f.to)
+	}
+	return err
+}

@@ -1,0 +1,61 @@
+// Package backupfile reads and writes the backup that a command line names: a file, a directory of
+// backups or an S3 URL.
+//
+// Find selects a backup and downloads it if necessary. SaveToFile and SaveToStore take one from a
+// cluster, and never overwrite a file. Package backup has the stores and the schedule.
+package backupfile
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/server/backup"
+	"github.com/syncsh/syncsh/persist"
+)
+
+// OpenStore opens a directory or an S3 prefix. An invalid location is a usage error.
+func OpenStore(location string) (backup.Store, error) {
+	store, err := backup.Open(location)
+	if err != nil {
+		return nil, shell.Usagef("%v", err)
+	}
+	return store, nil
+}
+
+// openURL is like OpenStore, but a URL that ends in .snap also names a backup in the store.
+func openURL(url string) (store backup.Store, name string, err error) {
+	if i := strings.LastIndex(url, "/"); strings.HasSuffix(url, backup.Suffix) && i > strings.Index(url, "://")+2 {
+		url, name = url[:i], url[i+1:]
+	}
+	store, err = OpenStore(url)
+	return store, name, err
+}
+
+// storeError converts a store failure to a usage error, to match local file errors.
+func storeError(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return shell.ErrInterrupted
+	}
+	return shell.Usagef("%v", err)
+}
+
+// ScratchDirs returns the directories to try for staging an S3 upload or download.
+func ScratchDirs() []string { return []string{os.TempDir(), os.Getenv("SYNCSH_DATA")} }
+
+// createScratch creates a temporary file in the first of dirs that is writable. In the
+// container image, only the data directory is writable.
+func createScratch(dirs ...string) (*os.File, error) {
+	var failed error
+	for _, dir := range dirs {
+		f, err := os.CreateTemp(dir, persist.ScratchPattern)
+		if err == nil {
+			return f, nil
+		}
+		failed = cmp.Or(failed, err)
+	}
+	return nil, fmt.Errorf("can't create a temporary file (set TMPDIR to a writable directory): %w", failed)
+}

@@ -1,0 +1,141 @@
+package backupfile
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/syncsh/syncsh/internal/cli/datadir"
+	"github.com/syncsh/syncsh/internal/cli/repl"
+	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/cli/tty"
+	"github.com/syncsh/syncsh/internal/server/backup"
+	"github.com/syncsh/syncsh/persist"
+)
+
+// A Found is the backup that the argument of `syncsh verify`, `restore` or `load` refers to.
+type Found struct {
+	Location string   // the path or URL to show in messages
+	Path     string   // local path
+	Remove   func()   // deletes the file if it was downloaded
+	Others   int      // number of backups that it was chosen over
+	Warnings []string // why a newer backup may have been passed over
+}
+
+// Warn prints a warning, and records it for the JSON output.
+func (b *Found) Warn(text string) {
+	b.Warnings = append(b.Warnings, text)
+	fmt.Fprintln(tty.Stderr, "warning:", text)
+}
+
+// Find selects one backup if arg is a directory of backups or an S3 prefix. A backup
+// in S3 is downloaded to one of tempDirs. Any other path is returned unchanged.
+func Find(ctx context.Context, arg string, tempDirs []string, bar *tty.Bar) (found Found, err error) {
+	found = Found{Location: arg, Path: arg, Remove: func() {}}
+	if !datadir.IsURL(arg) {
+		if files, _ := backup.Dir(arg).List(ctx); !isDataDirectory(files) {
+			var name string
+			if name, err = found.choose(ctx, backup.Dir(arg), files); name != "" {
+				found.Path = filepath.Join(arg, name)
+				found.Location = found.Path
+			}
+		}
+		return found, err
+	}
+	store, name, err := openURL(arg)
+	if err != nil {
+		return found, err
+	}
+	for _, text := range backup.SettingsWarnings(store) {
+		found.Warn(text)
+	}
+	err = repl.Interruptible(ctx, func(ctx context.Context) error {
+		if name == "" {
+			files, err := store.List(ctx)
+			if err != nil {
+				return storeError(ctx, fmt.Errorf("list %s: %w", arg, err))
+			}
+			if name, err = found.choose(ctx, store, files); err != nil {
+				return err
+			}
+			if name == "" {
+				return shell.Usagef("%s has no backups", arg)
+			}
+		}
+		found.Location = store.Location(name)
+		if found.Path, err = download(ctx, store, name, tempDirs, bar); err != nil {
+			return storeError(ctx, fmt.Errorf("read %s: %w", found.Location, err))
+		}
+		found.Remove = func() { os.Remove(found.Path) }
+		return nil
+	})
+	return found, err
+}
+
+// isDataDirectory reports whether a node has used the directory with these files, even if it has lost some.
+func isDataDirectory(files []backup.File) bool {
+	has := func(pattern string) bool {
+		return slices.ContainsFunc(files, func(f backup.File) bool {
+			matches, _ := filepath.Match(pattern, f.Name) // the patterns are valid
+			return matches
+		})
+	}
+	return has(persist.IdentityFile) || has("*.wal") || has("snapshot-*.snap") && (has("bootstrap") || has("lock") || has(persist.HistoryDir+"/"))
+}
+
+// choose returns the name of the newest backup among a store's files, or "" if there is none.
+// It fails if the choice of cluster is ambiguous.
+func (b *Found) choose(ctx context.Context, store backup.Store, files []backup.File) (name string, err error) {
+	choice := backup.Choose(ctx, store, files)
+	for _, err := range choice.Ignored {
+		b.Warn(fmt.Sprintf("ignoring a backup that can't be read, and that is older only by its modification time: %v", err))
+	}
+	for _, file := range choice.Corrupt {
+		b.Warn("can't tell whether the backups that you named belong to the cluster of " + file + ", which is corrupt or unreadable")
+	}
+	if choice.File != "" {
+		b.warnIgnored("files that can't be read as backups", choice.Foreign)
+	}
+	if choice.File != "" || datadir.IsURL(store.Location("")) { // a local directory without backups may be anything
+		b.warnIgnored("subdirectories", choice.Nested)
+	}
+	if choice.Ambiguous {
+		w := tty.NewTable(tty.Stderr)
+		fmt.Fprintln(w, "CLUSTER\tTAKEN\tINDEX\tLAST BACKUP")
+		for _, b := range choice.Latest {
+			fmt.Fprintf(w, "%s\t%s\t%d\t%s\n", b.ClusterID(), b.Time.UTC().Format(time.RFC3339), b.Index, store.Location(b.File))
+		}
+		w.Flush()
+		return "", shell.Usagef("%s has backups of %d clusters; name the backup to restore or verify", store.Location(""), len(choice.Latest))
+	}
+	if choice.Later != "" {
+		b.Warn(fmt.Sprintf("using %s, which has the highest index, but %s is more recent; if the cluster's data was put back to an earlier copy, name that backup instead",
+			choice.File, choice.Later))
+	}
+	if choice.Undated {
+		b.Warn(fmt.Sprintf("%s has backups of %d clusters; using %s, but only its modification time shows that it is the newest, and copying changes that time",
+			store.Location(""), len(choice.Latest), choice.File))
+	} else if len(choice.Latest) > 1 {
+		b.Warn(fmt.Sprintf("%s has backups of %d clusters; using the newest, %s", store.Location(""), len(choice.Latest), choice.File))
+	}
+	b.Others = choice.Others
+	return choice.File, nil
+}
+
+// warnIgnored names the entries that the choice of a backup did not consider. One of them may
+// hold a newer backup, for example a compressed one.
+func (b *Found) warnIgnored(what string, names []string) {
+	const shownMax = 10
+	if len(names) == 0 {
+		return
+	}
+	list := strings.Join(names[:min(len(names), shownMax)], ", ")
+	if len(names) > shownMax {
+		list += fmt.Sprintf(" and %d more", len(names)-shownMax)
+	}
+	b.Warn(fmt.Sprintf("ignoring %s: %s", what, list))
+}
