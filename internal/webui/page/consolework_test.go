@@ -136,7 +136,7 @@ func TestConsoleFindsAndRemembers(t *testing.T) {
 	b.visit("records/shop/odd")
 	b.awaitFirstKey("a/b?#%")
 	b.eval(`$("filter").focus()`)
-	for !b.eval(`document.activeElement.matches("td button")`).(bool) {
+	for range 3 { // past the two headings
 		b.pressKey("Tab", 9)
 	}
 	b.pressKey("ArrowRight", 39)

@@ -3,6 +3,7 @@ package page
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -79,6 +80,7 @@ func (m *monitor) look(ctx context.Context, c *client.Client) (*status, error) {
 	if time.Since(m.looked) >= lookEvery {
 		now, err := m.fetch(ctx, c)
 		switch {
+		case errors.Is(ctx.Err(), context.Canceled): // the page has left, which says nothing about the nodes
 		case denied(err): // the login is no longer valid, and retrying would not help
 			return nil, err
 		case err != nil:

@@ -7,9 +7,7 @@ views.set("methods", {
   request: () => place.object && ["methods", {name: place.object, method: place.method}],
   outlastsProblems: () => Boolean($("form").querySelector("form")), // it may show an unknown outcome
   enter(before) {
-    if (urlOf(before) === urlOf(place)) return;
-    $("form").replaceChildren();
-    $("form").scrollTop = 0;
+    if (urlOf(before) !== urlOf(place)) $("form").replaceChildren();
   },
   show({doc, methods, form}) {
     const {object} = place;

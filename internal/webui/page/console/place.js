@@ -13,6 +13,7 @@
 const views = new Map();
 
 let place = {view: "records", object: "", path: []};
+let unseen = true; // no response for this place has been shown yet
 let lastObject = ""; // where the button Data leads
 let cluster = null; // the latest status
 
@@ -80,7 +81,7 @@ function showPlace() {
     if (section.id !== view.section) section.hidden = true;
     else if (!sameData) section.hidden = Boolean(view.request); // until its response arrives
   }
-  for (const scroller of $(view.section).querySelectorAll(".rows")) scroller.scrollTop = 0;
+  unseen = true;
   setText("problem", "");
   setText("script", "");
   $("tools").hidden = true;
@@ -141,5 +142,8 @@ const pollView = poller(() => views.get(place.view).request?.(), a => {
   const view = views.get(place.view);
   setText("problem", a.problem || "");
   $(view.section).hidden = Boolean(a.problem) && !view.outlastsProblems?.();
-  return a.problem ? undefined : view.show(a.view);
+  if (a.problem) return;
+  if (unseen) $(view.section).querySelector(".scroll")?.scrollTo(0, 0); // a hidden one can't be scrolled
+  unseen = false;
+  return view.show(a.view);
 });
