@@ -15,7 +15,7 @@ function showCharts(samples) {
     {title: "p99 in ms", mayIdle: true, lines: [line("", s => s.p99)]},
   ];
   const ofMemory = [
-    {title: "Memory", inBytes: true, lines: nodes.map(name => line(name, s => s.memory?.[name]))},
+    {title: "Memory budget in use", inBytes: true, lines: nodes.map(name => line(name, s => s.memory?.[name]))},
     {title: quota.length ? "State" : "State, without a quota", inBytes: true, lines: [line("", s => s.state), ...quota]},
   ];
   const to = samples.at(-1)?.at ?? Date.now();

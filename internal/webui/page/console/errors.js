@@ -8,8 +8,8 @@ function showErrors() {
   const tab = $("views").querySelector("[data-view=errors]");
   tab.classList.toggle("error", recent);
   tab.title = recent ? "Calls have failed in the last minute" : "";
-  showTable("failures", ["when", "call", "for", "node", "error"], errors.map(e =>
-    [duration(e.seconds_ago) + " ago", callName(e), {text: e.as || "", style: "wrap"}, e.node, {text: e.code + (e.message ? ": " + e.message : ""), style: "wrap error"}]));
+  showTable("failures", ["when", "call", "node", "for", "error"], errors.map(e =>
+    [duration(e.seconds_ago) + " ago", callName(e), e.node, {text: e.as || "", style: "wrap"}, {text: e.code + (e.message ? ": " + e.message : ""), style: "wrap error"}]));
   const retried = cluster.retried && "Attempts that clients retry, as after no_leader, are left out: " + cluster.retried + ". 'syncsh top' lists them.";
   setText("failures-note", withheldNote() || retried || (errors.length ? "" : noneNote()));
 }
