@@ -34,4 +34,14 @@ func TestLibraryPagesInKeyOrder(t *testing.T) {
 func TestSetPopsInKeyOrder(t *testing.T) {
 	r := libraryRig(t, "set", `set:update({1, 2, 0, 1.5})`, "nil")
 	r.expect("five pops", r.mustExec(`return set:pop(), set:pop(), set:pop(), set:pop(), set:pop()`), "0 1 1.5 2 nil")
+	r.mustExec(`set:update({1, 2, 3, -1, true}) set:remove(1)`)
+	r.expect("four pops without the member 1", r.mustExec(`return set:pop(), set:pop(), set:pop(), set:pop()`), "true -1 2 3")
+}
+
+// Finding the first member in order must not cost so much that a method can no longer drain a large set.
+func TestSetIsDrainedInOneCall(t *testing.T) {
+	r := libraryRig(t, "set", `for i = 1, 12000 do set:add(i) end`, "nil")
+	r.mustDeploy("drain.lua", `local Drain = object "drain"
+function Drain.replicated:all() local n = 0 while set:pop() do n = n + 1 end return n end`)
+	r.expect("the members popped", show(r.call("drain", "all")), "12000")
 }
