@@ -52,7 +52,30 @@ func Of(c command.Changed) (edits Edits, ok bool) {
 	}
 	edits = Edits{OldLength: len(before), NewLength: len(after)}
 	numbers := map[string]int{}
-	unified := diff.Diff("old", numbered(before, numbers), "new", numbered(after, numbers))
+	oldNumbers, newNumbers := numbered(before, numbers), numbered(after, numbers)
+	all, ok := shortest(oldNumbers, newNumbers)
+	if !ok {
+		all, ok = anchored(oldNumbers, newNumbers)
+	}
+	for _, edit := range all {
+		if edit.Op == Remove {
+			edits.Removed++
+			edit.Value = before[edit.Position-1]
+		} else {
+			edits.Inserted++
+			edit.Value = after[edit.Position-1]
+		}
+		if len(edits.First) < editsMax {
+			edits.First = append(edits.First, edit)
+		}
+	}
+	return edits, ok
+}
+
+// anchored returns edits without their values, quickly however many there are. It aligns the lists only at
+// unique items, so it may replace a long run of repeating ones that has merely shifted.
+func anchored(before, after []int) (edits []Edit, ok bool) {
+	unified := diff.Diff("old", asLines(before), "new", asLines(after))
 	_, hunks, _ := strings.Cut(string(unified), "+++ new\n")
 	var oldAt, newAt int // the positions of the next line
 	for line := range strings.Lines(hunks) {
@@ -60,15 +83,13 @@ func Of(c command.Changed) (edits Edits, ok bool) {
 		case '@':
 			var length int
 			if _, err := fmt.Sscanf(line, "@@ -%d,%d +%d", &oldAt, &length, &newAt); err != nil {
-				return edits, false
+				return nil, false
 			}
 		case '-':
-			edits.Removed++
-			edits.list(Edit{Remove, oldAt, before[oldAt-1]})
+			edits = append(edits, Edit{Op: Remove, Position: oldAt})
 			oldAt++
 		case '+':
-			edits.Inserted++
-			edits.list(Edit{Insert, newAt, after[newAt-1]})
+			edits = append(edits, Edit{Op: Insert, Position: newAt})
 			newAt++
 		default:
 			oldAt++
@@ -76,12 +97,6 @@ func Of(c command.Changed) (edits Edits, ok bool) {
 		}
 	}
 	return edits, true
-}
-
-func (e *Edits) list(edit Edit) {
-	if len(e.First) < editsMax {
-		e.First = append(e.First, edit)
-	}
 }
 
 // itemsOf returns the encoded items of a list.
@@ -100,14 +115,22 @@ func itemsOf(s command.Seen) (items [][]byte, ok bool) {
 	return items, true
 }
 
-// numbered returns a line for each item, with a number that only equal items share.
-func numbered(items [][]byte, numbers map[string]int) (lines []byte) {
-	for _, item := range items {
+// numbered returns a number for each item, which only equal items share.
+func numbered(items [][]byte, numbers map[string]int) []int {
+	list := make([]int, len(items))
+	for i, item := range items {
 		number, known := numbers[string(item)]
 		if !known {
 			number = len(numbers)
 			numbers[string(item)] = number
 		}
+		list[i] = number
+	}
+	return list
+}
+
+func asLines(numbers []int) (lines []byte) {
+	for _, number := range numbers {
 		lines = strconv.AppendInt(lines, int64(number), 10)
 		lines = append(lines, '\n')
 	}

@@ -14,7 +14,7 @@ func listOf(items []byte) command.Seen {
 	return command.Seen{Value: append(codec.AppendArrayLen(nil, len(items)), items...)}
 }
 
-// The edits turn the old list into the new one, even if items repeat. A single removal or insertion is one edit.
+// The edits turn the old list into the new one, and are no more than were made, even if items repeat.
 func TestRandomLists(t *testing.T) {
 	for seed := range uint64(500) {
 		r := rand.New(rand.NewPCG(seed, 0))
@@ -44,9 +44,37 @@ func TestRandomLists(t *testing.T) {
 				got = slices.Insert(got, e.Position-1, e.Value[0])
 			}
 		}
-		if !ok || !slices.Equal(got, after) || steps <= 1 && len(edits.First) != steps {
+		if !ok || !slices.Equal(got, after) || len(edits.First) > steps {
 			t.Fatalf("seed %d: %d steps have made %v of %v, but the edits %v make %v", seed, steps, after, before, edits.First, got)
 		}
+	}
+}
+
+// A window of readings moves on by one. No reading is unique, so none can anchor a comparison.
+func TestWindowOfRepeatingItems(t *testing.T) {
+	readings := make([]byte, 100_001)
+	r := rand.New(rand.NewPCG(1, 0))
+	for i := range readings {
+		readings[i] = byte(r.IntN(50))
+	}
+	edits, _ := Of(command.Changed{Old: listOf(readings[:100_000]), New: listOf(readings[1:])})
+	if edits.Removed != 1 || edits.Inserted != 1 {
+		t.Errorf("%d items are removed and %d inserted, expected one each", edits.Removed, edits.Inserted)
+	}
+}
+
+// Too many items differ to search for the fewest edits. Those that remain are still recognized.
+func TestManyEdits(t *testing.T) {
+	const length = 3 * shortestMax
+	before := codec.AppendArrayLen(nil, 2*length)
+	after := codec.AppendArrayLen(nil, length)
+	for i := range int64(length) {
+		before = codec.AppendInt(codec.AppendInt(before, i), -1)
+		after = codec.AppendInt(after, i)
+	}
+	edits, _ := Of(command.Changed{Old: command.Seen{Value: before}, New: command.Seen{Value: after}})
+	if edits.Removed != length || edits.Inserted != 0 || edits.First[1].Position != 4 {
+		t.Errorf("%d items are removed and %d inserted, the second at %d; expected %d, 0 and 4", edits.Removed, edits.Inserted, edits.First[1].Position, length)
 	}
 }
 
