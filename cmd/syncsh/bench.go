@@ -16,6 +16,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/render"
 	"github.com/syncsh/syncsh/internal/cli/repl"
 	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/cli/status"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 )
 
@@ -114,7 +115,7 @@ func addressWarnings(ctx context.Context, conf client.Config) []string {
 	if err != nil {
 		return nil
 	}
-	return checkTexts(doctor.WrongAddresses(ctx, conf, &client.Status{Cluster: s.Cluster}))
+	return status.CheckTexts(doctor.WrongAddresses(ctx, conf, &client.Status{Cluster: s.Cluster}))
 }
 
 func showBench(bar *tty.Bar, duration time.Duration, p bench.Progress) {

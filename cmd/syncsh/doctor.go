@@ -10,12 +10,13 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/render"
 	"github.com/syncsh/syncsh/internal/cli/repl"
 	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/cli/target"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 )
 
 func newDoctor() *cobra.Command {
 	var o doctor.Options
-	var target targetFlags
+	var cluster targetFlags
 	var timeout time.Duration
 	var json bool
 	cmd := &cobra.Command{
@@ -45,24 +46,24 @@ a cluster with a key needs --key-file, or that check is skipped.`,
 		},
 	}
 	fs := cmd.Flags()
-	target.add(cmd)
+	cluster.add(cmd)
 	fs.StringVar(&o.Addr, "addr", "127.0.0.1:7400", "host:port that a node on this host will listen on (SYNCSH_ADDR)")
 	fs.StringVar(&o.Data, "data", "", "data directory of a node on this host (SYNCSH_DATA)")
 	fs.DurationVar(&timeout, "timeout", 3*time.Second, "timeout for each node's response (SYNCSH_TIMEOUT)")
 	fs.BoolVar(&json, "json", false, "print JSON")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		var err error
-		if o.Client, err = target.config(cmd); err != nil {
+		if o.Client, err = cluster.config(cmd); err != nil {
 			return err
 		}
 		if timeout <= 0 {
 			return errTimeoutFlag
 		}
-		if err := checkHostPort(o.Addr); err != nil {
+		if err := target.CheckHostPort(o.Addr); err != nil {
 			return usage("--addr %s: %v", o.Addr, err)
 		}
 		o.Client.Timeout, o.Client.Name = timeout, "syncsh doctor"
-		if o.Expected = target.named; o.Expected && !fs.Changed("addr") {
+		if o.Expected = cluster.named; o.Expected && !fs.Changed("addr") {
 			o.Addr = ""
 		}
 		return repl.Interruptible(cmd.Context(), func(ctx context.Context) error {

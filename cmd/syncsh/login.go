@@ -4,10 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
-	"net"
 	"os"
-	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
@@ -17,8 +14,8 @@ import (
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/cli/repl"
 	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/cli/target"
 	"github.com/syncsh/syncsh/internal/cli/tty"
-	"github.com/syncsh/syncsh/internal/cli/wholefile"
 	"github.com/syncsh/syncsh/internal/textfile"
 )
 
@@ -44,9 +41,9 @@ the default, and -c syncsh://USER@HOST selects another. SYNCSH_CONNECT and
   syncsh login --forget anna@10.0.0.1`,
 		Args: cobra.MaximumNArgs(1),
 		ValidArgsFunction: func(*cobra.Command, []string, string) (names []cobra.Completion, _ cobra.ShellCompDirective) {
-			logins, _ := readLogins()
-			for _, l := range logins {
-				names = append(names, loginName(l))
+			saved, _ := target.Logins()
+			for _, l := range saved {
+				names = append(names, target.LoginName(l))
 			}
 			return names, cobra.ShellCompDirectiveNoFileComp
 		},
@@ -62,7 +59,8 @@ the default, and -c syncsh://USER@HOST selects another. SYNCSH_CONNECT and
 		case forget && len(args) > 0 && args[0] == "": // an unset shell variable must not select the most recent login
 			return usage("--forget: the name is empty")
 		case forget:
-			change, done = forgetLogin, "forgot"
+			change = func(_ context.Context, who string) (client.Target, error) { return target.ForgetLogin(who) }
+			done = "forgot"
 		case len(args) > 0:
 			return usage("login: pass the connection string on standard input, so that 'ps' does not show it")
 		case timeout <= 0:
@@ -87,7 +85,7 @@ the default, and -c syncsh://USER@HOST selects another. SYNCSH_CONNECT and
 				result = withWarnings(cmd, result, warnings)
 			}
 			f := clientFlags{json: json}
-			return f.print(result, "%s %s", done, loginName(t))
+			return f.print(result, "%s %s", done, target.LoginName(t))
 		})
 	}
 	return cmd
@@ -109,7 +107,7 @@ func addLogin(ctx context.Context, timeout time.Duration) (client.Target, error)
 	if err != nil {
 		return t, usage("login: %v", err)
 	}
-	if err := checkNodeAddrs("login:", t.Addrs); err != nil {
+	if err := target.CheckAddrs("login:", t.Addrs); err != nil {
 		return t, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -119,40 +117,7 @@ func addLogin(ctx context.Context, timeout time.Duration) (client.Target, error)
 		return t, err
 	}
 	c.Close()
-	unlock, err := lockLogins()
-	if err != nil {
-		return t, err
-	}
-	defer unlock()
-	logins, err := readLogins()
-	if err != nil {
-		return t, err
-	}
-	logins = slices.DeleteFunc(logins, func(l client.Target) bool { return l.User == t.User && slices.ContainsFunc(t.Addrs, serves(l)) })
-	return t, writeLogins(append(logins, t))
-}
-
-// forgetLogin removes the named login, or the most recent login if the name is empty.
-func forgetLogin(_ context.Context, who string) (client.Target, error) {
-	if unlock, err := lockLogins(); err == nil {
-		defer unlock()
-	} else if _, missing := os.Stat(loginsFile()); missing == nil { // without the file, there is no such login
-		return client.Target{}, err
-	}
-	logins, err := readLogins()
-	if err != nil {
-		return client.Target{}, err
-	}
-	if who == "" && len(logins) > 0 {
-		return logins[len(logins)-1], writeLogins(logins[:len(logins)-1])
-	}
-	user, addr, _ := strings.Cut(strings.TrimPrefix(who, "syncsh://"), "@")
-	i := slices.IndexFunc(logins, func(l client.Target) bool { return l.User == user && serves(l)(addr) })
-	if i < 0 {
-		return client.Target{}, &client.Error{Code: client.CodeNotFound, Message: strings.TrimSpace("no saved login " + who)}
-	}
-	t := logins[i]
-	return t, writeLogins(slices.Delete(logins, i, i+1))
+	return t, target.SaveLogin(t)
 }
 
 // readSecretly reads all of standard input or, from a terminal, one line without echo.
@@ -194,112 +159,4 @@ func readSecretly(ctx context.Context, prompt string) (string, error) {
 	case <-ctx.Done():
 		return "", shell.ErrInterrupted
 	}
-}
-
-// loginName returns USER@ADDR, the form that -c and --forget accept.
-func loginName(t client.Target) string {
-	if t.User == "" || len(t.Addrs) == 0 {
-		return t.User
-	}
-	return t.User + "@" + t.Addrs[0]
-}
-
-// serves returns a function that reports whether an address, with or without a port,
-// belongs to the login l.
-func serves(l client.Target) func(addr string) bool {
-	return func(addr string) bool {
-		return slices.ContainsFunc(l.Addrs, func(a string) bool {
-			host, _, _ := net.SplitHostPort(a)
-			return a == addr || host == strings.Trim(addr, "[]")
-		})
-	}
-}
-
-// savedLogin fills in t's secret from a saved login. If any address in t has no port, the
-// login's addresses are used too.
-func savedLogin(t client.Target) (client.Target, error) {
-	logins, err := readLogins()
-	if err != nil {
-		return t, err
-	}
-	for _, l := range slices.Backward(logins) {
-		if l.User != t.User || !slices.ContainsFunc(t.Addrs, serves(l)) {
-			continue
-		}
-		if slices.ContainsFunc(t.Addrs, func(a string) bool { return checkHostPort(a) != nil }) {
-			return l, nil
-		}
-		t.Secret = l.Secret
-		return t, nil
-	}
-	return t, usage("no saved login %s: run 'syncsh login', or set SYNCSH_CONNECT to the full connection string", loginName(t))
-}
-
-// lastLogin returns the most recent login, which is the default target, or a zero Target.
-func lastLogin() (client.Target, error) {
-	logins, err := readLogins()
-	if err != nil || len(logins) == 0 {
-		return client.Target{}, err
-	}
-	return logins[len(logins)-1], nil
-}
-
-// loginsFile returns the path of the file that holds one connection string per line. It
-// returns "" if the user has no configuration directory, as is common for services.
-func loginsFile() string {
-	dir, err := os.UserConfigDir()
-	if err != nil {
-		return ""
-	}
-	return filepath.Join(dir, "syncsh", "logins")
-}
-
-func readLogins() (logins []client.Target, err error) {
-	file := loginsFile()
-	text, err := os.ReadFile(file)
-	if file == "" || errors.Is(err, os.ErrNotExist) {
-		return nil, nil
-	}
-	if err == nil {
-		text, err = textfile.Clean(text)
-	}
-	if err != nil {
-		return nil, usage("saved logins: %v", err)
-	}
-	for i, line := range strings.Split(strings.TrimSpace(string(text)), "\n") {
-		t, err := client.ParseTarget(line)
-		if err != nil {
-			return nil, usage("saved logins: %s:%d: %v", file, i+1, err)
-		}
-		if t.User != "" {
-			logins = append(logins, t)
-		}
-	}
-	return logins, nil
-}
-
-// lockLogins must be called before the logins are read in order to change them.
-func lockLogins() (unlock func(), err error) {
-	file := loginsFile()
-	if file == "" {
-		return nil, usage("saved logins: neither XDG_CONFIG_HOME nor HOME is set")
-	}
-	if err = os.MkdirAll(filepath.Dir(file), 0o700); err == nil {
-		unlock, err = wholefile.Lock(file)
-	}
-	if err != nil {
-		return nil, usage("saved logins: %v", err)
-	}
-	return unlock, nil
-}
-
-func writeLogins(logins []client.Target) error {
-	var text strings.Builder
-	for _, l := range logins {
-		text.WriteString(l.String() + "\n")
-	}
-	if err := wholefile.Replace(loginsFile(), []byte(text.String()), nil); err != nil {
-		return usage("saved logins: %v", err)
-	}
-	return nil
 }

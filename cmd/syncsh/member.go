@@ -2,15 +2,12 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/syncsh/syncsh/client"
-	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/cli/membership"
 )
 
 func newMemberCommand() *cobra.Command {
@@ -45,13 +42,6 @@ member by its id, though: the cluster does not remember its name.`,
 	return cmd
 }
 
-// idDigits is the number of hex digits in a member id.
-const idDigits = 16
-
-// hasID reports whether text is m's id. Like the client, it accepts upper-case digits: an id that
-// matches no member is sent to the leader, to ask whether it was removed earlier.
-func hasID(m client.Member, text string) bool { return strings.EqualFold(m.ID, text) }
-
 // memberChange returns a subcommand that calls the do function for one member.
 func memberChange(name, short, done string, do func(*client.Client, context.Context, string) error) *cobra.Command {
 	cmd := &cobra.Command{
@@ -61,9 +51,9 @@ func memberChange(name, short, done string, do func(*client.Client, context.Cont
 		Args:    cobra.ExactArgs(1),
 	}
 	f := clientCommand(cmd, actingFlag, func(ctx context.Context, c *client.Client, f *clientFlags, args []string) error {
-		m, err := findMember(ctx, c, args[0])
+		m, err := membership.Find(ctx, c, args[0])
 		already := "" // the member's state, if the command had nothing to change
-		if client.CodeOf(err) == client.CodeNotFound && len(args[0]) == idDigits && do(c, ctx, args[0]) == nil {
+		if client.CodeOf(err) == client.CodeNotFound && len(args[0]) == membership.IDDigits && do(c, ctx, args[0]) == nil {
 			m, err = client.Member{Name: args[0], ID: args[0]}, nil // the leader confirms that this id was already removed
 			already = "was already removed"
 		} else if err == nil {
@@ -75,9 +65,9 @@ func memberChange(name, short, done string, do func(*client.Client, context.Cont
 			}
 			var warnings []string
 			if name == "remove" {
-				warnings = endsBackups(ctx, c, m)
+				warnings = membership.BackupWarnings(ctx, c, m)
 			}
-			if err = memberError(do(c, ctx, m.ID), m); err == nil {
+			if err = membership.Explain(do(c, ctx, m.ID), m); err == nil {
 				for _, text := range warnings {
 					warn(cmd, text)
 				}
@@ -97,22 +87,6 @@ func memberChange(name, short, done string, do func(*client.Client, context.Cont
 	return cmd
 }
 
-// endsBackups returns a warning if m is the only running member that can take scheduled backups.
-func endsBackups(ctx context.Context, c *client.Client, m client.Member) []string {
-	if !m.Alive {
-		return nil // its flags are unknown, and asking would only take time
-	}
-	s, err := c.Status(ctx)
-	if err != nil {
-		return nil
-	}
-	takers := slices.DeleteFunc(s.Nodes, func(n client.StatusNode) bool { return n.Backup == nil })
-	if len(takers) != 1 || takers[0].ID != m.ID {
-		return nil
-	}
-	return []string{m.Name + " was the only running member with --backup-to, so scheduled backups have stopped"}
-}
-
 func newReplace() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "replace OLD [NEW]",
@@ -125,18 +99,18 @@ empty disk.`,
 		Args:    cobra.RangeArgs(1, 2),
 	}
 	f := clientCommand(cmd, actingFlag, func(ctx context.Context, c *client.Client, f *clientFlags, args []string) error {
-		members, err := currentMembers(ctx, c)
+		members, err := membership.Current(ctx, c)
 		if err != nil {
 			return err
 		}
-		if voter, done := replaced(ctx, c, members, args); done {
-			if args[0] != voter.Name && !hasID(voter, args[0]) && !wasRemoved(ctx, c, args[0]) {
+		if voter, done := membership.AlreadyReplaced(ctx, c, members, args); done {
+			if args[0] != voter.Name && !membership.HasID(voter, args[0]) && !membership.WasRemoved(ctx, c, args[0]) {
 				return &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("no member %q, and %s is already a voter; nothing was changed; see 'syncsh members'", args[0], voter.Name)}
 			}
 			return f.print(map[string]string{"removed": "", "removed_id": "", "promoted": voter.Name, "promoted_id": voter.ID},
 				"%s (%s) is already a voter; nothing to replace", voter.Name, voter.ID)
 		}
-		old, learner, err := pickPair(members, args)
+		old, learner, err := membership.PickPair(members, args)
 		if err != nil {
 			return err
 		}
@@ -147,7 +121,7 @@ empty disk.`,
 			warn(cmd, fmt.Sprintf("%s is not a voter (its role is %s), so promoting %s adds a voter", old.Name, old.Role, learner.Name))
 		}
 		if err := c.ReplaceMember(ctx, old.ID, learner.ID); err != nil {
-			return memberError(memberError(err, learner), old)
+			return membership.Explain(membership.Explain(err, learner), old)
 		}
 		if learner.Role == "voter" { // the autopilot has promoted it, or the arguments are swapped
 			warn(cmd, fmt.Sprintf("%s was already a voter, so the only change is the removal of %s; the arguments are OLD, then NEW", learner.Name, old.Name))
@@ -157,50 +131,6 @@ empty disk.`,
 	})
 	cmd.ValidArgsFunction = f.completeMember
 	return cmd
-}
-
-// wasRemoved reports whether the leader confirms that id, which is not a current member, was
-// removed earlier. A name can't be confirmed, so it may just be misspelt.
-func wasRemoved(ctx context.Context, c *client.Client, id string) bool {
-	return len(id) == idDigits && c.RemoveMember(ctx, id) == nil
-}
-
-// replaced reports whether there is nothing to replace: the new member votes and responds,
-// and the old one is not a member.
-func replaced(ctx context.Context, c *client.Client, members []client.Member, names []string) (voter client.Member, done bool) {
-	voter, err := pickMember(members, names[len(names)-1])
-	remains := func(m client.Member) bool { return m.ID != voter.ID && (m.Name == names[0] || hasID(m, names[0])) }
-	if err != nil || voter.Role != "voter" || slices.ContainsFunc(members, remains) {
-		return voter, false
-	}
-	// The voter must be alive. A dead one could be the old member, not yet replaced.
-	s, err := c.Status(ctx)
-	return voter, err == nil && slices.ContainsFunc(s.Nodes, func(n client.StatusNode) bool { return n.ID == voter.ID && n.Alive })
-}
-
-// pickPair finds the member to remove and the learner that replaces it.
-func pickPair(members []client.Member, names []string) (old, learner client.Member, err error) {
-	if len(names) == 2 {
-		if old, err = pickMember(members, names[0]); err == nil {
-			learner, err = pickMember(members, names[1])
-		}
-		return old, learner, err
-	}
-	for _, m := range members {
-		switch {
-		case m.Name != names[0]:
-		case m.Role == "voter" && old.ID == "":
-			old = m
-		case m.Role == "learner" && learner.ID == "":
-			learner = m
-		default:
-			old.ID = "" // more than two members have this name
-		}
-	}
-	if old.ID == "" || learner.ID == "" {
-		err = &client.Error{Code: client.CodeBadArgument, Message: fmt.Sprintf("expected exactly one voter and one learner named %s; specify both members (see 'syncsh members')", names[0])}
-	}
-	return old, learner, err
 }
 
 func newTransfer() *cobra.Command {
@@ -217,99 +147,18 @@ the leadership back soon afterwards.`,
 		var to client.Member
 		if len(args) == 1 {
 			var err error
-			if to, err = findMember(ctx, c, args[0]); err != nil {
+			if to, err = membership.Find(ctx, c, args[0]); err != nil {
 				return err
 			}
 		}
 		if err := c.TransferLeadership(ctx, to.ID); err != nil {
-			if client.CodeOf(err) == client.CodeBadArgument && leads(ctx, c, to) {
+			if client.CodeOf(err) == client.CodeBadArgument && membership.IsLeader(ctx, c, to) {
 				return &client.Error{Code: client.CodeBadArgument, Message: to.Name + " is already the leader"}
 			}
-			return memberError(err, to)
+			return membership.Explain(err, to)
 		}
 		return f.print(map[string]string{"transfer": to.Name}, "leadership transfer started")
 	})
 	cmd.ValidArgsFunction = f.completeMember
 	return cmd
-}
-
-// leads reports whether m is known to be the leader.
-func leads(ctx context.Context, c *client.Client, m client.Member) bool {
-	s, err := c.NodeStatus(ctx)
-	return err == nil && m.Name != "" && s.Leader == m.Name
-}
-
-// memberError rewrites a raft error, replacing the member's id with its name.
-func memberError(err error, m client.Member) error {
-	var failed *client.Error
-	if !errors.As(err, &failed) || failed.Code != client.CodeBadArgument && failed.Code != client.CodeOverloaded {
-		return err
-	}
-	text := failed.Message
-	for _, prefix := range []string{"raft: ", "bad configuration: "} {
-		text = strings.TrimPrefix(text, prefix)
-	}
-	if m.ID != "" {
-		text = strings.ReplaceAll(text, m.ID, m.Name)
-	}
-	switch {
-	case strings.HasPrefix(text, "no voter"):
-		text = m.Name + " is the only voter"
-	case strings.HasSuffix(text, m.Name+" has not caught up") && m.Name != "" && !m.Alive:
-		text += ": it is down"
-	case strings.HasSuffix(text, "not a learner"):
-		text = fmt.Sprintf("%s is not a learner: it is a %s", m.Name, strings.Replace(m.Role, "observer", "node started with --observer", 1))
-	case !strings.HasPrefix(text, "transfer target") && !strings.HasPrefix(text, "not a voter"): // the latter up to 0.2
-	case m.Name == "":
-		text = "no other voter is responding to the leader"
-	case m.Role == "voter":
-		text = m.Name + " is not responding to the leader"
-	default:
-		text = fmt.Sprintf("%s is not a voter (its role is %s), so it can't become the leader", m.Name, m.Role)
-	}
-	return &client.Error{Code: failed.Code, Message: text}
-}
-
-// currentMembers returns the members as of now. A removed, partitioned or lagging node knows only
-// an earlier list, so a linearizable read first waits for that node, or moves c to another one.
-func currentMembers(ctx context.Context, c *client.Client) ([]client.Member, error) {
-	_, err := c.Exec(ctx, client.OpQuery, client.Linearizable, command.AppendSettings(nil))
-	if err != nil && client.CodeOf(err) != client.CodeDiverged { // a diverged node still changes members
-		return nil, err
-	}
-	return c.Members(ctx)
-}
-
-// findMember finds a member by name or id. It fails if several members share the name, as
-// can happen after a host is replaced.
-func findMember(ctx context.Context, c *client.Client, name string) (client.Member, error) {
-	members, err := currentMembers(ctx, c)
-	if err != nil {
-		return client.Member{}, err
-	}
-	return pickMember(members, name)
-}
-
-func pickMember(members []client.Member, name string) (client.Member, error) {
-	var found []client.Member
-	for _, m := range members {
-		if hasID(m, name) {
-			return m, nil
-		}
-		if m.Name == name {
-			found = append(found, m)
-		}
-	}
-	switch len(found) {
-	case 0:
-		return client.Member{}, &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("no member %q; see 'syncsh members'", name)}
-	case 1:
-		return found[0], nil
-	}
-	which := make([]string, len(found))
-	for i, m := range found {
-		which[i] = fmt.Sprintf("%s (%s, alive: %s)", m.ID, m.Role, map[bool]string{true: "yes", false: "no"}[m.Alive])
-	}
-	return client.Member{}, &client.Error{Code: client.CodeBadArgument,
-		Message: fmt.Sprintf("%d members are named %s: %s; specify an id", len(found), name, strings.Join(which, ", "))}
 }

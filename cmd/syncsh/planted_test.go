@@ -23,6 +23,8 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/cli/membership"
+	"github.com/syncsh/syncsh/internal/cli/watch"
 	"github.com/syncsh/syncsh/internal/server/backup"
 	"github.com/syncsh/syncsh/internal/server/node"
 	"github.com/syncsh/syncsh/internal/test/cluster"
@@ -425,7 +427,7 @@ func TestPlantedFaultsStatusWarnings(t *testing.T) {
 	// If n2 is the leader, the outcome of its removal may be unknown. With its id, a retry is safe.
 	members, err := c.client.Members(t.Context())
 	c.check(err)
-	n2, err := pickMember(members, "n2")
+	n2, err := membership.Pick(members, "n2")
 	c.check(err)
 	c.eventually(func() error { return exec.Command("syncsh", "member", "remove", n2.ID, "-c", c.addrs[0]).Run() })
 	awaitWarning(`address \S+: node n2 is not a member`, c.addrs...)
@@ -492,7 +494,7 @@ func TestWatchOfReplacedCluster(t *testing.T) {
 	c.nodes[0].Kill()
 	cluster.StartNode(t, node.Config{Name: "n1", Addr: c.addrs[0], Expect: 1})
 	c.eventually(func() error {
-		err := watchAll(t.Context(), c.client, []client.WatchOptions{{Topic: "*", Timeout: 100 * time.Millisecond}}, false)
+		err := watch.Print(t.Context(), c.client, []client.WatchOptions{{Topic: "*", Timeout: 100 * time.Millisecond}}, false)
 		if !errors.Is(err, client.ErrOtherCluster) || exitCode(err) != exitFailed {
 			return fmt.Errorf("exit code %d: %w", exitCode(err), err)
 		}

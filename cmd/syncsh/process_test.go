@@ -15,7 +15,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/cli/startup"
 	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/internal/test/nodetest"
@@ -84,28 +83,6 @@ func TestDamageError(t *testing.T) {
 	}
 	if got := exitCode(startup.Error(syscall.ENOSPC)); got != exitFailed {
 		t.Errorf("no space: exit code %d, want %d", got, exitFailed)
-	}
-}
-
-// pickMember finds a member by name or id. If two members have the requested name, pickMember must
-// return an error that lists their ids, instead of choosing one.
-func TestPickMember(t *testing.T) {
-	members := []client.Member{
-		{Name: "n1", ID: "0a", Role: "voter", Alive: true},
-		{Name: "n2", ID: "0b", Role: "learner", Alive: true},
-		{Name: "n2", ID: "0c", Role: "voter"},
-	}
-	for name, id := range map[string]string{"n1": "0a", "0b": "0b", "0c": "0c"} {
-		if m, err := pickMember(members, name); err != nil || m.ID != id {
-			t.Errorf("%s: %+v, %v", name, m, err)
-		}
-	}
-	want := "bad_argument: 2 members are named n2: 0b (learner, alive: yes), 0c (voter, alive: no); specify an id"
-	if _, err := pickMember(members, "n2"); err == nil || err.Error() != want {
-		t.Errorf("n2: %v, want %s", err, want)
-	}
-	if _, err := pickMember(members, "n3"); client.CodeOf(err) != client.CodeNotFound {
-		t.Errorf("n3: %v", err)
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/cli/datadir"
+	"github.com/syncsh/syncsh/internal/cli/past"
 	"github.com/syncsh/syncsh/internal/cli/render"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
@@ -143,7 +144,7 @@ endanger a node on the same host. The repair must fit the quota and the budget o
 			return err
 		}
 		o.OtherFlags = otherUndoFlags(cmd.Flags(), f.connect)
-		spareMemory()
+		past.SpareMemory()
 		o.FS, o.FreeMemory = persist.OSFS(), memory.Free
 		o.SpareMemory = memory.Spare
 		o.Out, o.Bar = tty.Stdout, newBar(f.json)

@@ -3,7 +3,7 @@
 //
 // NewRows turns CSV or JSON into call arguments. For ambiguous input it fails or warns,
 // with the line number and the flag that resolves the ambiguity. A Loader makes the calls in
-// order, exactly once each. Export writes a table.
+// order, exactly once each. A Job joins the two, and reports to the user. Export writes a table.
 package importexport
 
 import (

@@ -11,3 +11,6 @@ func NewTable(w io.Writer) *tabwriter.Writer { return tabwriter.NewWriter(w, 0, 
 
 // OneLine returns the text of an error, which may be several joined ones, as one line.
 func OneLine(err error) string { return strings.ReplaceAll(err.Error(), "\n", "; ") }
+
+// OneCell collapses whitespace, so that text from a script stays within one table cell.
+func OneCell(text string) string { return strings.Join(strings.Fields(text), " ") }

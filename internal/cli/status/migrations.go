@@ -1,4 +1,4 @@
-package main
+package status
 
 import (
 	"context"
@@ -19,15 +19,15 @@ const (
 	migrationsWait  = time.Second // timeout for listing them: status must work without a quorum
 )
 
-// A migrationLister is Client.Migrations.
-type migrationLister func(context.Context) (client.MigrationList, error)
+// A MigrationLister is Client.Migrations.
+type MigrationLister func(context.Context) (client.MigrationList, error)
 
 // migrationsIn returns the unfinished migrations of the cluster s, or a warning if they can't be
 // listed. A user who lacks the permission gets neither, since the status itself counts them.
-func migrationsIn(ctx context.Context, s *client.Status, lister migrationLister) (list client.MigrationList, warnings []string) {
+func migrationsIn(ctx context.Context, s *client.Status, lister MigrationLister) (list client.MigrationList, warnings []string) {
 	some := s.Migrating > 0
 	for _, n := range s.Nodes {
-		some = some || slices.ContainsFunc(n.Alarms, isHaltedMigration)
+		some = some || slices.ContainsFunc(n.Alarms, IsHaltedMigration)
 	}
 	if !some {
 		return list, nil
@@ -41,17 +41,8 @@ func migrationsIn(ctx context.Context, s *client.Status, lister migrationLister)
 	return list, warnings
 }
 
-func isHaltedMigration(a wire.Alarm) bool { return a.Name == wire.AlarmMigrationHalted }
-
-// dialMigrations is a migrationLister for a command that has no connection.
-func (f *clientFlags) dialMigrations(ctx context.Context) (client.MigrationList, error) {
-	c, err := f.dial(ctx)
-	if err != nil {
-		return client.MigrationList{}, err
-	}
-	defer c.Close()
-	return c.Migrations(ctx)
-}
+// IsHaltedMigration reports whether an alarm is about a halted migration.
+func IsHaltedMigration(a wire.Alarm) bool { return a.Name == wire.AlarmMigrationHalted }
 
 // writeMigrations writes the migrations section of `syncsh status`: the objects being
 // migrated, and the reason for any halt.
@@ -61,7 +52,7 @@ func writeMigrations(w io.Writer, list client.MigrationList) {
 		if m.Error == "" {
 			fmt.Fprintln(w, repl.Progress(m))
 		} else {
-			fmt.Fprintf(w, "%s: %s\n", repl.Progress(m), oneCell(m.Error))
+			fmt.Fprintf(w, "%s: %s\n", repl.Progress(m), tty.OneCell(m.Error))
 		}
 	}
 	if more := int(list.Pending+list.Failed) - len(shown); more > 0 {

@@ -1,4 +1,4 @@
-package main
+package watch
 
 import (
 	"encoding/json"
@@ -10,8 +10,8 @@ import (
 	"github.com/syncsh/syncsh/internal/jsonvalue"
 )
 
-// A watchLine is the JSON form of a watch event, or of one of its changes.
-type watchLine struct {
+// A jsonLine is the JSON form of a watch event, or of one of its changes.
+type jsonLine struct {
 	Kind   string            `json:"kind"` // picture, change, removed, event, lagged, result, failed
 	Index  uint64            `json:"index"`
 	Number uint64            `json:"number,omitzero"` // sequence number of an emitted event
@@ -28,20 +28,20 @@ type watchLine struct {
 	Message string `json:"message,omitzero"`
 }
 
-// watchLines converts a watch event to its JSON lines.
-func watchLines(o client.WatchOptions, e client.WatchEvent) (lines []watchLine, err error) {
-	line := watchLine{Kind: e.Kind.String(), Index: e.Index}
+// jsonLines converts a watch event to its JSON lines.
+func jsonLines(o client.WatchOptions, e client.WatchEvent) (lines []jsonLine, err error) {
+	line := jsonLine{Kind: e.Kind.String(), Index: e.Index}
 	switch e.Kind {
 	case client.WatchLagged:
-		return []watchLine{line}, nil
+		return []jsonLine{line}, nil
 	case client.WatchEmitted:
 		line.Number, line.Object, line.Topic = e.Event.Seq, e.Event.Object, e.Event.Topic
 		line.Values, err = jsonList(e.Event.Values)
-		return []watchLine{line}, err
+		return []jsonLine{line}, err
 	case client.WatchResult:
 		line.Object, line.Method = o.Object, o.Method
 		err = line.setResult(e)
-		return []watchLine{line}, err
+		return []jsonLine{line}, err
 	}
 	line.Object = o.Object
 	for i, c := range shell.EventChanges(e) {
@@ -63,7 +63,7 @@ func watchLines(o client.WatchOptions, e client.WatchEvent) (lines []watchLine, 
 }
 
 // setResult fills in a live query's values or error.
-func (l *watchLine) setResult(e client.WatchEvent) (err error) {
+func (l *jsonLine) setResult(e client.WatchEvent) (err error) {
 	if e.Err == nil {
 		values, err := jsonList(e.Values)
 		l.Values = append([]json.RawMessage{}, values...) // an empty list, unlike nil, is not omitted

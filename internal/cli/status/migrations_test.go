@@ -1,4 +1,4 @@
-package main
+package status
 
 import (
 	"context"
@@ -14,7 +14,7 @@ func TestStatusOfMigrations(t *testing.T) {
 	show := func(list client.MigrationList, err error) string {
 		var out strings.Builder
 		lister := func(context.Context) (client.MigrationList, error) { return list, err }
-		if err := new(clientFlags).showStatus(t.Context(), &out, &client.Status{Cluster: "c", Migrating: 7}, lister); err != nil {
+		if err := Write(t.Context(), &out, &client.Status{Cluster: "c", Migrating: 7}, lister, client.Config{}, false); err != nil {
 			t.Fatal(err)
 		}
 		return out.String()
@@ -34,11 +34,11 @@ func TestStatusOfMigrations(t *testing.T) {
 	lister := func(context.Context) (client.MigrationList, error) {
 		return client.MigrationList{Failed: 1, Migrations: []client.Migration{{Object: "orders", Error: "a bad row"}}}, nil
 	}
-	for _, f := range []*clientFlags{{}, {json: true}} {
+	for _, asJSON := range []bool{false, true} {
 		var out strings.Builder
-		err := f.showStatus(t.Context(), &out, halted, lister)
+		err := Write(t.Context(), &out, halted, lister, client.Config{}, asJSON)
 		if err != nil || !strings.Contains(out.String(), "orders") || !strings.Contains(out.String(), "a bad row") {
-			t.Errorf("JSON %v: %v\n%s", f.json, err, &out)
+			t.Errorf("JSON %v: %v\n%s", asJSON, err, &out)
 		}
 	}
 }

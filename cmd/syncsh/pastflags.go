@@ -1,0 +1,61 @@
+package main
+
+import (
+	"context"
+	"errors"
+
+	"github.com/spf13/cobra"
+
+	"github.com/syncsh/syncsh/internal/cli/past"
+	"github.com/syncsh/syncsh/internal/cli/repl"
+	"github.com/syncsh/syncsh/internal/diag"
+)
+
+// aboutMoments is the help text for commands that take a point in time.
+const aboutMoments = `WHEN is a log index, a time (2026-12-17T07:34:50Z, '2026-12-17 07:34', or 07:34
+for today), an age (10m, 2d), or now. Times without Z or an offset are
+local. Calls are timestamped by the log clock.`
+
+const aboutPast = `The command only reads a node's data directory, so the node may keep running.
+'syncsh node --history' sets how much history is retained.
+
+The replay is verified against the node's next snapshot, if it has taken one yet.
+The command warns if that snapshot is unreadable, and exits with 1 if they differ.`
+
+// pastFlags are the flags shared by the history commands: at, blame, diff and rehearse.
+type pastFlags struct {
+	data   string
+	json   bool
+	policy *diag.Policy
+}
+
+func addPastFlags(cmd *cobra.Command) *pastFlags {
+	f := &pastFlags{policy: addIgnoreFlag(cmd)}
+	cmd.Flags().StringVar(&f.data, "data", "", "data directory of a node")
+	cmd.Flags().BoolVar(&f.json, "json", false, "print JSON")
+	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error { return fromEnv(cmd.Flags(), "data") }
+	return f
+}
+
+// with opens the history, calls the run function, and prints any caveats about the result.
+// It fails if a replay did not match a snapshot.
+func (f *pastFlags) with(ctx context.Context, run func(ctx context.Context, p *past.History) error) error {
+	if f.data == "" {
+		return usage("--data is required: specify a node's data directory")
+	}
+	past.SpareMemory()
+	return repl.Interruptible(ctx, func(ctx context.Context) error {
+		p, err := past.Open(f.data, newBar(f.json))
+		if err != nil {
+			return err
+		}
+		defer p.Bar.Clear()
+		err = run(ctx, p)
+		p.Bar.Clear()
+		p.PrintDoubts(*f.policy)
+		if errors.Is(err, context.Canceled) {
+			return asInterrupted(ctx, err)
+		}
+		return failUnless(!p.Inexact, past.Error(err))
+	})
+}

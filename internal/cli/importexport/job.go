@@ -1,0 +1,160 @@
+package importexport
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"slices"
+	"sync"
+
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/api"
+	"github.com/syncsh/syncsh/internal/cli/render"
+	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/cli/tty"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/diag"
+	"github.com/syncsh/syncsh/internal/lua/signature"
+)
+
+// A Job is one run of syncsh import. It reads a file, has a Loader send its rows, and prints the
+// progress and the outcome.
+type Job struct {
+	Options
+	Resume    string   // the value of --resume, for messages
+	Start     Position // that value, parsed
+	OnRefusal string   // one of RefusalModes, or empty for the method's default
+
+	User   string      // the user that the client has authenticated as, if any
+	Mode   client.Mode // for reading the method's signature
+	Policy *diag.Policy
+	JSON   bool
+	Bar    *tty.Bar // may be nil
+
+	unit     Unit
+	warnings importWarnings
+}
+
+// Run imports the rows of a file through l, whose cluster is c.
+func (j *Job) Run(ctx context.Context, l *Loader, c *client.Client, file *os.File) error {
+	in := &countedFile{File: file}
+	j.warnings.policy = j.Policy
+	d, err := api.ReadCatalog(func(q []byte) (client.Result, error) { return c.Exec(ctx, client.OpQuery, j.Mode, q) }, l.Object)
+	if err != nil {
+		return err
+	}
+	m, err := api.FindMethodAs(j.User, &d.Description, l.Object, l.Method)
+	if err != nil {
+		return err
+	}
+	if m.Kind != command.Replicated {
+		return shell.Usagef("%s:%s is a %s method; import requires a replicated method", l.Object, l.Method, m.Kind)
+	}
+	signatures := signature.Read(&d.Description)
+	j.Params, j.Declared = signatures.Of(l.Object, m).Params, signatures.Types
+	j.Method, l.Returns = l.Object+":"+l.Method, signatures.Of(l.Object, m).Returns
+	l.OnRefusal = cmp.Or(j.OnRefusal, DefaultRefusalMode(signatures.Script(l.Object), l.Method, l.Returns))
+	j.Warn = func(d diag.Diagnostic) { j.warnings.add(in.Name(), d) }
+	for _, d := range j.warnings.policy.Unknown() {
+		j.Warn(d)
+	}
+	rows, unit, err := NewRows(in, j.Options)
+	if err != nil {
+		return fmt.Errorf("%s: %w", in.Name(), err)
+	}
+	j.unit = unit
+	progress := newImportProgress(l, in, j.Bar, j.JSON)
+	err = l.Load(ctx, rows, j.Start)
+	progress.bar.Clear()
+	return j.report(ctx, l, in.Name(), err)
+}
+
+// warnedLinesMax limits the line numbers in the warning about rows that may have been refused.
+const warnedLinesMax = 10
+
+// report prints the outcome of an import, given the error that ended it.
+func (j *Job) report(ctx context.Context, l *Loader, file string, err error) error {
+	result := map[string]any{"rows": l.Applied}
+	if n := l.Refused.Count; n > 0 {
+		result["refused"], result["refused_lines"] = n, l.Refused.Lines(math.MaxInt)
+		if l.OnRefusal != RefusalStop {
+			j.Warn(diag.New(diag.RowRefused, "%s returned nil or false for %s (%s %s), which it may have refused; pass --on-refusal stop if so, otherwise --on-refusal ignore",
+				j.Method, tty.Count(n, "row"), j.unit, l.Refused.Lines(warnedLinesMax)))
+		}
+	}
+	if l.Earlier > 0 && !errors.Is(err, ErrOtherInput) {
+		text := fmt.Sprintf("%s that the earlier import applied could not be compared with this input, so changes to them are not imported", tty.Count(l.Earlier, "row"))
+		if l.MayRefuse() {
+			text += ", and refusals among them are not counted"
+		}
+		result["unchecked"] = l.Earlier
+		j.Warn(diag.New(diag.RowSkipped, "%s", text))
+	}
+	if warnings := j.warnings.all(); len(warnings) > 0 {
+		result["notes"], result["diagnostics"] = diag.Messages(warnings), warnings
+	}
+	stopped, isStopped := errors.AsType[*Stopped](err)
+	switch {
+	case err == nil && j.JSON:
+		return render.PrintJSON(result)
+	case err == nil:
+		_, err = fmt.Fprintf(tty.Stdout, "imported %s\n", tty.Count(l.Applied, "row"))
+		return err
+	case errors.Is(err, ErrPastEnd), errors.Is(err, ErrOtherInput):
+		return shell.Usagef("%s: --resume %s: %v", file, j.Resume, err)
+	case !isStopped:
+		return err
+	}
+	if j.JSON {
+		result["line"], result["resume"] = stopped.Resume.Line, stopped.Resume.String()
+		if err := render.PrintJSON(result); err != nil {
+			return err
+		}
+	}
+	if ctx.Err() != nil { // main prints no error after an interrupt, so print the advice here
+		fmt.Fprintf(tty.Stderr, "syncsh: %s\n", resumeAdvice(l, stopped, j.unit))
+		return shell.ErrInterrupted
+	}
+	return fmt.Errorf("%s: %s %d: %w; %s", file, j.unit, stopped.Line, err, resumeAdvice(l, stopped, j.unit))
+}
+
+func resumeAdvice(l *Loader, s *Stopped, unit Unit) string {
+	done := fmt.Sprintf("imported %s before %s %d", tty.Count(l.Applied, "row"), unit, s.Resume.Line)
+	if n := l.Refused.Count; n > 0 && l.OnRefusal == RefusalStop {
+		done = fmt.Sprintf("import the %s in %s %s separately; %s", tty.Count(n, "refused row"), unit, l.Refused.Lines(math.MaxInt), done)
+	}
+	switch {
+	case s.Resume.Session == 0:
+		return fmt.Sprintf("%s and no later rows; to continue from there, run the same command with --resume %v", done, s.Resume)
+	case client.CodeOf(s.Err) == command.CodeSession:
+		return done + "; the cluster no longer knows which later rows it applied: check the data, then pass the first missing " + string(unit) + " as --resume"
+	}
+	return fmt.Sprintf("%s, and later rows may have been imported too; to continue without repeating a row, run the same command with --resume %v", done, s.Resume)
+}
+
+// importWarnings prints the warnings of an import, and keeps them for --json. The file is read on
+// another goroutine, so they need a lock.
+type importWarnings struct {
+	policy *diag.Policy
+	mu     sync.Mutex
+	list   []diag.Diagnostic
+}
+
+func (w *importWarnings) add(file string, d diag.Diagnostic) {
+	if w.policy.Ignores(d) {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.list = append(w.list, d)
+	fmt.Fprintf(tty.Stderr, "syncsh: %s: %s\n", file, d.Message())
+}
+
+func (w *importWarnings) all() []diag.Diagnostic {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.Clone(w.list)
+}

@@ -1,0 +1,138 @@
+// Package past opens a node's history for the commands that query it: at, blame, diff, rehearse and load.
+// It resolves a point in time to a log index, and reports why a result may be inexact. Package history
+// does the replay.
+package past
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/syncsh/syncsh/internal/cli/datadir"
+	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/cli/startup"
+	"github.com/syncsh/syncsh/internal/cli/tty"
+	"github.com/syncsh/syncsh/internal/diag"
+	"github.com/syncsh/syncsh/internal/server/history"
+	"github.com/syncsh/syncsh/internal/server/memory"
+	"github.com/syncsh/syncsh/luafsm"
+	"github.com/syncsh/syncsh/persist"
+)
+
+// A History is the history that a command queries, with the command's progress bar.
+type History struct {
+	*history.Past
+	Bar *tty.Bar // may be nil
+}
+
+// SpareMemory makes a command that holds a whole state collect its garbage as early as a node does. It
+// may share a memory limit with a node, of which the runtime knows nothing.
+var SpareMemory = sync.OnceFunc(func() { memory.TuneCollector() })
+
+// Open opens the history in a data directory. Replays show their progress on bar, unless it is nil.
+func Open(data string, bar *tty.Bar) (*History, error) {
+	if err := datadir.RefuseURL(data); err != nil {
+		return nil, err
+	}
+	p, err := history.Open(data, nil)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil, shell.Usagef("%v", err)
+	case err != nil:
+		return nil, startup.Error(err)
+	case !datadir.IsFile(data + "/" + persist.IdentityFile):
+		return nil, datadir.NoIdentityError(data)
+	}
+	if bar != nil {
+		p.Progress = func(done, total uint64) {
+			bar.Show("replay", float64(done)/float64(max(total, 1)), fmt.Sprintf("%d of %s", done, tty.Count(int(total), "call")))
+		}
+	}
+	return &History{p, bar}, nil
+}
+
+// PrintDoubts prints and clears the reasons why a result may be inexact.
+func (p *History) PrintDoubts(policy diag.Policy) {
+	for _, d := range slices.Concat(policy.Unknown(), p.Doubts) {
+		if !policy.Ignores(d) {
+			fmt.Fprintln(tty.Stderr, "syncsh: "+d.String())
+		}
+	}
+	p.Doubts = nil
+}
+
+// VerifiedAt returns the state at index, and whether a snapshot confirms it. The check comes first, so
+// that only one state is in memory at a time.
+func (p *History) VerifiedAt(ctx context.Context, index uint64) (m *luafsm.Machine, verified bool, err error) {
+	if verified, err = p.Check(ctx, index); err != nil {
+		return nil, false, err
+	}
+	if m, err = p.At(ctx, index); err != nil { // the check has probably warned of the same cause
+		p.Doubts = slices.DeleteFunc(p.Doubts, func(d diag.Diagnostic) bool { return strings.Contains(d.Text, err.Error()) })
+	}
+	return m, verified, err
+}
+
+// Error converts an error about history that was not retained to a usage error.
+func Error(err error) error {
+	if _, ok := errors.AsType[*history.MissingError](err); ok {
+		return shell.Usagef("%v", err)
+	}
+	return err
+}
+
+// Resolve returns the log index of a point in time.
+func (p *History) Resolve(text string) (uint64, error) {
+	index, _, err := p.ResolveWithTime(text)
+	return index, err
+}
+
+// ResolveWithTime is like Resolve. If text is a time or an age, it also returns that time in Unix
+// milliseconds, and otherwise 0.
+func (p *History) ResolveWithTime(text string) (index uint64, ms int64, err error) {
+	last, _ := p.Last()
+	if text == "now" {
+		index, err = p.LatestIndex()
+		return index, 0, err
+	}
+	if index, err := strconv.ParseUint(text, 10, 64); err == nil {
+		if index > last {
+			return 0, 0, shell.Usagef("index %d does not exist yet: the log ends at %d", index, last)
+		}
+		return index, 0, nil
+	}
+	now := time.Now()
+	at, err := parseTime(text, now)
+	if errors.Is(err, errNoTime) {
+		return 0, 0, shell.Usagef("invalid time %q: expected a log index, a timestamp (2026-12-17T07:34:50Z or '2026-12-17 07:34'), an age (10m) or now", text)
+	}
+	if err != nil {
+		return 0, 0, shell.Usagef("%v", err)
+	}
+	if at.After(now.Add(time.Minute)) { // the leaders' clocks may be ahead of ours
+		return 0, 0, shell.Usagef("%s is in the future; the current time is %s", text, now.Format("2006-01-02T15:04:05Z07:00"))
+	}
+	index, err = p.IndexAt(at.UnixMilli())
+	if err == nil && !p.HasAfter(index) {
+		_, err = p.LatestIndex() // lost entries may precede that time too
+	}
+	return index, at.UnixMilli(), Error(err)
+}
+
+// LatestIndex returns the last index of the log. It fails if later entries are lost, because an old
+// state would pass for the current one.
+func (p *History) LatestIndex() (uint64, error) {
+	last, _ := p.Last()
+	torn, err := p.CheckEnd()
+	if err != nil {
+		return 0, fmt.Errorf("the end of the log is unreadable, so the latest state is unknown: %w; use another node's directory, or specify an index up to %d", err, last)
+	}
+	datadir.NoteTorn(torn) // not a doubt, because a running node may be in the middle of the write
+	return last, nil
+}
