@@ -25,14 +25,24 @@ func (r *helperRun) startKeyedJobs() (stop func()) {
 	return func() {
 		r.must(os.Remove(file))
 		r.addRecords(record{at: time.Now(), driver: "test", kind: "last-add"})
-		pollUntil(recoveryTimeout, func() bool {
-			return !slices.ContainsFunc(r.history.drivers, func(driver string) bool {
-				var count int
-				r.readState(&count, "jobs_"+driver, "count")
-				return count > 0
-			})
-		})
+		// A driver that lacks CPU may have a long backlog, so wait for as long as that shrinks.
+		for left := r.ownJobs(); left > 0; left = r.ownJobs() {
+			if !pollUntil(recoveryTimeout, func() bool { return r.ownJobs() < left }) {
+				r.t.Errorf("jobs: %d remain in the drivers' own queues, and none has ended for %v", left, recoveryTimeout)
+				return
+			}
+		}
 	}
+}
+
+// ownJobs returns the number of jobs in the drivers' own queues.
+func (r *helperRun) ownJobs() (total int) {
+	for _, driver := range r.history.drivers {
+		var count int
+		r.readState(&count, "jobs_"+driver, "count")
+		total += count
+	}
+	return total
 }
 
 // timeInText returns the Unix time that is the text of a record.
