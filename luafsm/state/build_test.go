@@ -38,7 +38,7 @@ func TestBuiltTreesAreValid(t *testing.T) {
 	for _, around := range []int{2, headlessMax, nodeMax, 2 * nodeMax, twoLevels, twoLevels + nodeMax, threeLevels} {
 		for n := around - 1; n <= around+2; n++ {
 			s := NewStore()
-			b := s.newTreeBuilder(s.NewTable(0, 0), nil)
+			b := s.newTreeBuilder(nil)
 			c := b.c
 			for i := range n {
 				b.add(name(i), lua.LNumber(i), uint64(n-i))

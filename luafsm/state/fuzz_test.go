@@ -47,7 +47,7 @@ func FuzzRestore(f *testing.F) {
 	f.Add(b.Bytes())
 	f.Add([]byte(dumpMagic + "\x01\x00\x00\x00\x00"))
 	f.Fuzz(func(t *testing.T, in []byte) {
-		s, _, err := restore(bytes.NewReader(in))
+		s, _, err := restore(bytes.NewReader(in), nil)
 		if err != nil {
 			return
 		}

@@ -35,6 +35,12 @@ func (a key) less(b key) bool {
 	return a.s < b.s
 }
 
+// follows reports whether a may come after last among the keys that follow a sequence of n values.
+func (a key) follows(last key, n int) bool {
+	i := a.index()
+	return last.less(a) && (i == 0 || i > n+1)
+}
+
 // same reports whether a == b. Strings that fit entirely in key.n are not compared again.
 func (a key) same(b key) bool {
 	return a.n == b.n && len(a.s) == len(b.s) && (len(a.s) <= 6 || a.s == b.s)
@@ -129,6 +135,9 @@ var smallNumber = func() (out [smallNumbers]lua.LValue) {
 	return out
 }()
 
+// nanBits is the only NaN that tables store.
+const nanBits = 0x7ff8000000000000
+
 // number returns f as a separately allocated LNumber, with -0 and NaN normalised.
 // gopher-lua allocates numbers in blocks of 32, so storing a number that it allocated would
 // keep the whole block alive.
@@ -139,7 +148,7 @@ func number(f float64) lua.LValue {
 		}
 	}
 	if f != f {
-		f = math.Float64frombits(0x7ff8000000000000)
+		f = math.Float64frombits(nanBits)
 	}
 	return lua.LNumber(f)
 }

@@ -139,7 +139,7 @@ func TestRestoreRejectsUnsortedKeysAfterRepeatedOnes(t *testing.T) {
 	for from, to := range map[string]string{"key:0": "key:1", "key:1": "key:2", "key:2": "key:0"} {
 		bad := bytes.Clone(snapshot)
 		copy(bad[bytes.LastIndex(bad, []byte(from)):], to)
-		if _, _, err := restore(bytes.NewReader(bad)); err == nil || !strings.Contains(err.Error(), "canonical order") {
+		if _, _, err := restore(bytes.NewReader(bad), nil); err == nil || !strings.Contains(err.Error(), "canonical order") {
 			t.Errorf("%s instead of %s: %v", to, from, err)
 		}
 	}

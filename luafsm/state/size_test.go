@@ -102,7 +102,7 @@ func TestEveryWayToCountAgrees(t *testing.T) {
 			v := w.s.Publish()
 			w.s.SetDiscount(!discount)
 			check("the size after the change", w.s.Root().Size(), w.m.size(!discount))
-			check("the size of the store", w.s.Size(), w.s.Root().contribution().bytes)
+			check("the size of the store", w.s.Size(), w.s.Root().contribution().sizes().unpacked)
 
 			dump := snapshotOf(t, v)
 			measured, discounts := int64(TableBytes), int64(0)

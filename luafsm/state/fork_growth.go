@@ -1,0 +1,96 @@
+package state
+
+import (
+	"slices"
+
+	lua "github.com/yuin/gopher-lua"
+)
+
+// Growth returns by how many bytes a fork's committed writes have increased the size of the
+// named sections. The result is exact if it exceeds enough. Otherwise it is an upper bound,
+// which saves measuring all of a large table that the fork has deleted.
+func (s *Store) Growth(sections []string, enough int64) int64 {
+	g := growth{s: s, enough: enough}
+	for _, name := range sections {
+		g.unpacked += s.Section(name).h.sizes().unpacked
+	}
+	if s.countsSavings {
+		g.compareSavings(sections)
+	}
+	for original, own := range s.fork.made {
+		if g.bytes() > enough && !own.attached() && slices.Contains(sections, s.fork.origins[own].section) {
+			t, _ := readable(original)
+			g.subtract(t)
+		}
+	}
+	s.fork.lostSaving = g.lostSaving
+	return g.bytes()
+}
+
+// A growth sums up a fork's writes. The fork's headers have no savings. They also lack the size that a table had in
+// the version, so deleting a table has not subtracted it.
+type growth struct {
+	s          *Store
+	enough     int64
+	unpacked   int64
+	lostSaving int64
+}
+
+func (g *growth) bytes() int64 { return g.unpacked + g.lostSaving }
+
+// compareSavings counts the own savings of the fork's tables, in the version and now.
+func (g *growth) compareSavings(sections []string) {
+	f := g.s.fork
+	gain := func(own *Table) {
+		if own.h.isNested() && own.within(sections, nil) {
+			g.lostSaving -= ownSavingIn(own, f.view)
+		}
+	}
+	for original, own := range f.made {
+		if from := f.origins[own]; from.nested && slices.Contains(sections, from.section) {
+			t, _ := readable(original)
+			g.lostSaving += ownSavingIn(t, f.base)
+		}
+		gain(own)
+	}
+	for _, own := range f.fresh {
+		gain(own)
+	}
+}
+
+// ownSavingIn returns the own saving of a nested table as view sees it.
+func ownSavingIn(t *Table, view *Version) int64 {
+	if entries, small := smallSizes(t, view); small {
+		return entries.ownSaving()
+	}
+	return 0
+}
+
+// subtract counts the deletion of a table's entries in the version, until the growth is low enough. What takes off a
+// table's size is counted before its entries, so that stopping early leaves an upper bound.
+func (g *growth) subtract(t *Table) {
+	s := g.s
+	c := t.at(s.fork.base)
+	g.unpacked += s.discount(t, c)
+	c.eachValue(func(k key, v lua.LValue) bool {
+		text, _ := v.(lua.LString)
+		g.unpacked -= int64(EntryBytes + len(k.s) + len(text))
+		if sub, ok := readable(v); ok {
+			g.unpacked -= TableBytes
+			g.subtractUnreached(sub)
+		}
+		return g.bytes() > g.enough
+	})
+}
+
+// subtractUnreached is like subtract, for a table in a deleted one. If the fork has reached it, it may have been moved to safety.
+func (g *growth) subtractUnreached(t *Table) {
+	s := g.s
+	if s.fork.made[identity(t)] != nil {
+		return
+	}
+	if s.countsSavings {
+		g.lostSaving += ownSavingIn(t, s.fork.base)
+	}
+	g.subtract(t)
+}

@@ -1,0 +1,268 @@
+package state
+
+import (
+	"strings"
+
+	lua "github.com/yuin/gopher-lua"
+)
+
+// Whoever reads a packed table gets a handle: a Table whose content reads the packed bytes in place.
+//
+// A reader gets a new handle each time, and so must compare tables with Same. The writer gets the same one
+// throughout a transaction, so no replicated result depends on Same. That handle starts out unlinked, which
+// changes nothing. It is linked, which means stored in its parent with a complete header, before it is
+// written, moved, shifted or removed. The first write then unpacks its own entries. Neither step changes a
+// counter or another table's header, and Rollback undoes neither.
+//
+// Outside a transaction the writer is a reader too, so that a walk over the whole state keeps no handles. The
+// same holds in an outer transaction once an inner one has ended, as when a dry run is inspected.
+
+// readers is the extra of the readers' handles. They belong to a store that nobody writes, and a live query
+// depends only on the entry that holds the packed table.
+var readers = &extra{store: NewStore(), shared: true}
+
+// open makes a new Table the handle of p, with c as its content.
+func (t *Table) open(p *packed, c *content, e *extra) {
+	c.readFrom(p)
+	t.cur.Store(c)
+	t.extra.Store(e)
+	t.traits = opened | trait(p.form())<<formShift
+	t.inState = true
+}
+
+func newReaderHandle(p *packed) *Table {
+	both := new(struct {
+		handle  Table
+		content content
+	})
+	both.handle.open(p, &both.content, readers)
+	return &both.handle
+}
+
+// readable is like TableOf, for a stored value. It returns a reader's handle for a packed table.
+func readable(v lua.LValue) (*Table, bool) {
+	if p, ok := v.(*packed); ok {
+		return newReaderHandle(p), true
+	}
+	return TableOf(v)
+}
+
+// identity returns a value that is equal for all the readers' handles of a table, and otherwise v.
+func identity(v lua.LValue) lua.LValue {
+	if t, ok := v.(*Table); ok && t.is(opened) && t.rare() == readers {
+		return t.cur.Load().packedTable()
+	}
+	return v
+}
+
+// Same is Lua's raw equality. It replaces == for values that may be a reader's tables.
+func Same(a, b lua.LValue) bool { return identity(a) == identity(b) }
+
+// handles are the writer's handles in the open transaction.
+type handles struct {
+	open     bool               // the writer gets handles of its own
+	unlinked map[*packed]*Table // nil if there has been none
+	inside   []*Table           // linked handles that may point into their parent's packed bytes
+}
+
+// close ends a transaction.
+func (hs *handles) close() {
+	hs.open = false
+	if hs.unlinked == nil {
+		return
+	}
+	for _, t := range hs.inside {
+		if c := t.at(nil); c.packed { // no version can see it yet
+			c.readFrom(c.packedTable().clone())
+		}
+	}
+	hs.inside = dropAll(hs.inside)
+	hs.unlinked = nil
+}
+
+// out prepares v, the value at t[k], to be returned to a caller that reads through view. It may replace a table
+// with a handle, or with a fork's counterpart.
+func (t *Table) out(view *Version, k key, v lua.LValue) lua.LValue {
+	if isNumberOrString(v) {
+		return v
+	}
+	return t.outOther(view, k, v)
+}
+
+func (t *Table) outOther(view *Version, k key, v lua.LValue) lua.LValue {
+	s := t.Store()
+	p, isPacked := v.(*packed)
+	switch {
+	case t.is(forked):
+		v = s.counterpart(t, k, v)
+	case isPacked && view == nil && s.handles.open:
+		v = t.handle(k, p)
+	case isPacked:
+		return newReaderHandle(p)
+	case view != nil:
+		return v
+	}
+	if sub, ok := TableOf(v); ok && s.Reach != nil {
+		s.noteRead(sub)
+	}
+	return v
+}
+
+// takenOut is like out, for the value that a write has just replaced. That needs a header, even if it is packed.
+func (t *Table) takenOut(k key, v lua.LValue) lua.LValue {
+	if p, isPacked := v.(*packed); isPacked && !t.is(forked) {
+		h := t.handle(k, p)
+		h.complete()
+		v = h
+	}
+	return t.outOther(nil, k, v)
+}
+
+// handle returns the writer's handle for p, which is at t[k].
+func (t *Table) handle(k key, p *packed) *Table {
+	s := t.Store()
+	if h := s.handles.unlinked[p]; h != nil {
+		return h
+	}
+	h := &Table{id: s.newID(), use: unlinked}
+	h.open(p, new(content), s.sharedExtra(0, heights{})) // a separate allocation, so that unpacking frees p
+	h.h.parent = t
+	h.setPlace(placeOf(k))
+	if s.handles.unlinked == nil {
+		s.handles.unlinked = map[*packed]*Table{}
+	}
+	s.handles.unlinked[p] = h
+	return h
+}
+
+// link stores t in its parent, if it is an unlinked handle.
+func (t *Table) link() {
+	if t.use&unlinked == 0 {
+		return
+	}
+	up := t.h.parent
+	up.mut()
+	if t.use&unlinked != 0 { // unless unpacking the parent has linked it
+		t.complete()
+		k := t.place().key()
+		up.set(k, k.index(), t)
+	}
+}
+
+// linkShifted links the handles in t's sequence from pos on. Other packed tables shift like strings.
+func (t *Table) linkShifted(pos int) {
+	hs := &t.Store().handles
+	for i := pos; len(hs.unlinked) > 0 && i <= t.Len(nil); i++ {
+		if p, ok := t.at(nil).index(i).(*packed); ok && hs.unlinked[p] != nil {
+			hs.unlinked[p].link()
+		}
+	}
+}
+
+// complete fills in the header of a handle that is being linked, and accounts for its memory.
+func (t *Table) complete() {
+	s, up, p := t.Store(), t.h.parent, t.at(nil).packedTable()
+	t.use &^= unlinked
+	delete(s.handles.unlinked, p)
+	sum, kids := p.measure()
+	t.h.add(sum)
+	if kids != (heights{}) {
+		t.setKids(kids)
+	}
+	at := t.place()
+	if up.is(opened) {
+		t.setPlace(place{at.n, strings.Clone(at.s)})
+		s.handles.inside = append(s.handles.inside, t)
+	}
+	s.noteLink(t)
+	s.packer.loosen(t.h.ownSaving() + int64(len(at.s)))
+	if len(s.versions) > 0 {
+		k := at.key()
+		s.retainFor(int64(len(p.bytes())), func(v *Version) bool {
+			return up.rare().shifted > v.epoch || up.at(v).get(k, k.index()) == p
+		})
+	}
+}
+
+// restorePlaces corrects the tables that were linked after a shift, once Rollback has undone that shift.
+func (s *Store) restorePlaces(shift *entry) {
+	c := shift.t.at(nil)
+	for i := shift.key.index(); i <= shift.at; i++ {
+		if sub := s.tableIn(c.index(i)); sub != nil && sub.h.parent == shift.t && sub.place().key() != indexKey(i) {
+			sub.setPlace(placeOf(indexKey(i)))
+			s.noteLink(sub)
+		}
+	}
+}
+
+// unpack replaces t's packed content with a writable one. Its nested tables stay packed.
+func (t *Table) unpack(old *content) *content {
+	s, p := t.Store(), old.packedTable()
+	seen := t.use&unlinked == 0 // a version may have the handle
+	t.link()
+	var keyRoom [smallEntriesMax]key
+	var valRoom [smallEntriesMax]word
+	keys, vals := keyRoom[:0], valRoom[:p.count()] // in the order of a compact content
+	sequence := vals[p.others:p.others]
+	p.each(0, func(k key, e encoded) bool {
+		w := wordOf(s.unpackedValue(e))
+		if len(sequence) < int(p.length) {
+			sequence = append(sequence, w)
+		} else {
+			vals[len(keys)] = w
+			keys = append(keys, k)
+		}
+		return true
+	})
+	c := s.contentOf(keys, vals)
+	if seen {
+		s.retain(old.epoch(), len(p.bytes()))
+		c.prev.Store(old)
+		s.prune(c)
+		s.keep(t, old)
+	}
+	t.cur.Store(c)
+	return c
+}
+
+// unpackedValue returns a value for the table that is being unpacked. It doesn't keep the packed bytes alive, except
+// in a fork, which knows a nested table by its address.
+func (s *Store) unpackedValue(e encoded) lua.LValue {
+	switch {
+	case s.fork != nil:
+		return e.value()
+	case e.isText():
+		return lua.LString(strings.Clone(e.text()))
+	case !e.isTable():
+		return e.value()
+	}
+	if h := s.handles.unlinked[e.table()]; h != nil {
+		h.complete()
+		return h
+	}
+	return e.table().clone()
+}
+
+// contentOf returns a new content with the keys and values of a compact one. It copies the keys' texts.
+func (s *Store) contentOf(keys []key, vals []word) *content {
+	l := &noKeys
+	if len(keys) > 0 {
+		l = cachedLayout(keys, shapeID(keys))
+	}
+	if l == nil {
+		for j := range keys {
+			keys[j].s = strings.Clone(keys[j].s)
+		}
+		l = layoutOf(keys)
+	}
+	if l != nil {
+		c := newContent(s.epoch, l, len(vals))
+		c.fill(vals)
+		return c
+	}
+	b := s.newTreeBuilder(vals[len(keys):])
+	for j, k := range keys {
+		b.add(k, vals[j].value(), uint64(len(keys)-j))
+	}
+	return b.finish()
+}

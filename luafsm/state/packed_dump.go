@@ -1,0 +1,128 @@
+package state
+
+import (
+	lua "github.com/yuin/gopher-lua"
+
+	"github.com/syncsh/syncsh/internal/codec"
+)
+
+// This file converts between packed tables and a dump, without building any other table.
+
+// packed writes the same bytes, in the same chunks, as dumper.table would.
+func (d *dumper) packed(p *packed) {
+	d.head(p.form(), int(p.length), int(p.others))
+	written := 0
+	p.each(0, func(k key, e encoded) bool {
+		written++
+		if written > int(p.length) {
+			d.buf = appendKey(d.buf, k)
+		}
+		d.flushIfFull()
+		switch {
+		case e.isText():
+			d.buf = codec.AppendString(d.buf, e.text())
+		case e.isBool():
+			d.buf = codec.AppendBool(d.buf, e[0] == packedTrue)
+		case e.isTable():
+			d.packed(e.table())
+		default:
+			d.buf = codec.AppendNumber(d.buf, e.number())
+		}
+		return true
+	})
+}
+
+// packedValue is like restorer.value, if the next value is a small table that ends within the current chunk.
+// Otherwise it reads nothing and returns nil. That includes an invalid table, which restorer.value then reports.
+func (rs *restorer) packedValue(t *Table, at place, depth int) lua.LValue {
+	from := transcoder{d: rs.d, out: rs.s.packer.buf[:0]}
+	fits := from.table(depth + 1)
+	rs.s.packer.buf = from.out
+	if !fits {
+		return nil
+	}
+	p := packedAt(from.out)
+	sum, kids := p.measure()
+	saving := sum.sizes().ownSaving()
+	if saving == 0 {
+		return nil
+	}
+	rs.d = from.d
+	rs.kids[depth].count(kids.top()+1, 1)
+	t.h.add(sum.asEntry(at, p.form(), saving))
+	return p.clone()
+}
+
+// A transcoder turns a table of a dump into its packed form. Its methods report false if the input is invalid,
+// incomplete, or too long for a small table.
+type transcoder struct {
+	d   codec.Decoder
+	out []byte
+}
+
+// packedBytesMax is more than any small table takes. It is low enough for the length in sizeBits not to matter.
+const packedBytesMax = smallSizeMax + smallSizeMax/8
+
+func (tc *transcoder) table(depth int) bool {
+	form, n, m, err := readTableHead(&tc.d)
+	if err != nil || n > smallEntriesMax || m > smallEntriesMax || depth > DepthMax {
+		return false
+	}
+	start := len(tc.out)
+	tc.out = appendPackedHead(tc.out, int(n), int(m))
+	for range n {
+		if !tc.value(depth) {
+			return false
+		}
+	}
+	last := noKey
+	for range m {
+		k, ok := tc.key()
+		if !ok || !k.follows(last, int(n)) || !tc.value(depth) {
+			return false
+		}
+		last = k
+	}
+	finishPacked(tc.out[start:], form)
+	return true
+}
+
+// key returns a key whose text points into tc.out.
+func (tc *transcoder) key() (key, bool) {
+	start := len(tc.out)
+	if !tc.scalar() {
+		return noKey, false
+	}
+	e := encoded(tc.out[start:])
+	if e[0] == packedFloat && e.number() != e.number() {
+		return noKey, false
+	}
+	return e.key(), true
+}
+
+func (tc *transcoder) value(depth int) bool {
+	if tc.d.Peek() != codec.KindArray {
+		return tc.scalar()
+	}
+	tc.out = append(tc.out, packedTable)
+	return len(tc.out) <= packedBytesMax && tc.table(depth+1)
+}
+
+func (tc *transcoder) scalar() bool {
+	switch tc.d.Peek() {
+	case codec.KindString:
+		text, err := tc.d.Bytes()
+		if err != nil || len(tc.out)+len(text) > packedBytesMax {
+			return false
+		}
+		tc.out = appendPackedText(tc.out, text)
+		return true
+	case codec.KindBool:
+		v, err := tc.d.Bool()
+		tc.out = appendPackedBool(tc.out, v)
+		return err == nil
+	}
+	f, err := tc.d.Number()
+	tc.out = appendPackedNumber(tc.out, f)
+	return err == nil
+}

@@ -1,0 +1,86 @@
+package state
+
+import lua "github.com/yuin/gopher-lua"
+
+// A transaction needs memory for each packed table that it reaches, and that memory is not part of any size.
+// Store.Reach lets the state machine limit it. What a transaction is charged must not depend on what happens to be
+// packed, so it is charged as if everything were. These numbers are part of the machine version.
+const (
+	// ReachBytes is the charge for each nested table that a transaction reaches. It covers a handle and the undo log.
+	ReachBytes = 320
+	// The first write to a small table, or to one nested in it, adds its length and unpackBytes for each entry.
+	unpackBytes = 64
+
+	// Shifting a table in a sequence hashes it again, which takes as long for the table itself and for each
+	// of its entries as hashing rehashEntryBytes. At most rehashEntriesMax count, since a larger table is seldom small.
+	rehashEntryBytes = 256
+	rehashEntriesMax = 64
+)
+
+// A use is a flag that the writer keeps for a table until the transaction ends.
+type use uint8
+
+const (
+	unlinked     use = 1 << iota // see handle.go
+	chargedRead                  // listed in Store.reached
+	chargedWrite                 // implies chargedRead
+)
+
+// noteRead charges for reaching a table. Store.Reach must not be nil.
+func (s *Store) noteRead(t *Table) {
+	if t.use&chargedRead == 0 && t.h.isNested() {
+		t.use |= chargedRead
+		s.reached = append(s.reached, t)
+		s.Reach(ReachBytes)
+	}
+}
+
+// noteWrite charges for a write to a table in the state, before it is made. Store.Reach must not be nil.
+func (s *Store) noteWrite(t *Table) {
+	for ; t.use&chargedWrite == 0 && t.h.isNested(); t = t.h.parent {
+		s.noteRead(t)
+		t.use |= chargedWrite
+		if entries, small := s.sizesBeforeWrite(t); small {
+			s.Reach(t.at(nil).count()*unpackBytes + int(entries.length))
+		}
+	}
+}
+
+// sizesBeforeWrite returns the sizes of a nested table that the transaction has not changed, if that is small.
+func (s *Store) sizesBeforeWrite(t *Table) (entries sizes, small bool) {
+	if s.fork != nil {
+		return smallSizes(t, s.currentView())
+	}
+	t.link()
+	return t.h.sizes(), t.h.sizes().areFew()
+}
+
+// endReach stops charging, and forgets what has been charged for.
+func (s *Store) endReach() {
+	if s.Reach == nil {
+		return
+	}
+	for _, t := range s.reached {
+		t.use &^= chargedRead | chargedWrite
+	}
+	s.reached = dropAll(s.reached)
+	s.Reach = nil
+}
+
+// limitsReads reports whether reading a table from t through view is charged for.
+func (t *Table) limitsReads(view *Version) bool { return view == nil && t.Store().Reach != nil }
+
+// countEntries returns the number of tables and entries in a stored value, up to most.
+func countEntries(v lua.LValue, view *Version, most int) int {
+	t, isTable := readable(v)
+	if !isTable {
+		return 0
+	}
+	c := t.at(view)
+	n := min(1+c.count(), most)
+	c.eachValue(func(_ key, v lua.LValue) bool {
+		n += countEntries(v, view, most-n)
+		return n < most
+	})
+	return n
+}
