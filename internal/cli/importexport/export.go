@@ -93,11 +93,22 @@ func (x *Export) wholePage() (page command.TablePage, err error) {
 	return page, nil
 }
 
+// remedyLost is the way to export a table that changes faster than a node can keep its old version.
+const remedyLost = "if that recurs, export from a copy: run 'syncsh backup', then 'syncsh restore' on a spare node"
+
+// withRemedy adds remedyLost to an error that a lost version has caused.
+func withRemedy(err error) error {
+	if errors.Is(err, scan.ErrLost) || errors.Is(err, scan.ErrChanged) {
+		return fmt.Errorf("%w; %s", err, remedyLost)
+	}
+	return err
+}
+
 func (x *Export) each(t *table, write func(command.Entry) error) error {
 	for done := 1; ; done++ {
 		e, err := t.entries()
 		if err != nil {
-			return fmt.Errorf("the export is incomplete after %d of %d entries: %w", done-1, t.size, err)
+			return fmt.Errorf("the export is incomplete after %d of %d entries: %w", done-1, t.size, withRemedy(err))
 		}
 		if e.Key == nil {
 			return nil

@@ -37,7 +37,7 @@ func (x *Export) CSV(w io.Writer) error {
 		t, header, err = x.survey()
 	}
 	if err != nil {
-		return err
+		return withRemedy(err)
 	}
 	defer t.close()
 	out := bufio.NewWriterSize(w, sampleBytes)

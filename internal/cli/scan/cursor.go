@@ -30,7 +30,8 @@ var (
 	// ErrUnsupported is returned when the node rejects Page queries.
 	ErrUnsupported = errors.New("the node does not support paginated reads")
 	// ErrLost is returned when the node no longer retains the state version being read.
-	ErrLost = errors.New("the state version being read is no longer available: the connection to its node was lost, or the read was idle for 10 minutes")
+	ErrLost = errors.New("the state version being read is no longer available: the connection to its node was lost, " +
+		"the read was idle for 10 minutes, or more data has changed meanwhile than the node has the memory to keep")
 )
 
 // A Source sends page queries to a cluster.
