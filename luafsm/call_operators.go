@@ -277,7 +277,7 @@ func tableEqual(L *lua.LState) int {
 	x := execOf(L)
 	a, b := L.Get(1), L.Get(2)
 	h := x.metamethod(a, "__eq")
-	if h == lua.LNil || h != x.metamethod(b, "__eq") {
+	if h == lua.LNil || !state.Same(h, x.metamethod(b, "__eq")) {
 		return luastd.Push(L, lua.LFalse)
 	}
 	call(L, h, 1, a, b)
@@ -288,12 +288,12 @@ func tableEqual(L *lua.LState) int {
 func compare(L *lua.LState, event string) int {
 	x := execOf(L)
 	a, b := L.Get(1), L.Get(2)
-	if h := x.metamethod(a, event); h != lua.LNil && h == x.metamethod(b, event) {
+	if h := x.metamethod(a, event); h != lua.LNil && state.Same(h, x.metamethod(b, event)) {
 		call(L, h, 1, a, b)
 		return 1
 	}
 	if event == "__le" {
-		if h := x.metamethod(a, "__lt"); h != lua.LNil && h == x.metamethod(b, "__lt") {
+		if h := x.metamethod(a, "__lt"); h != lua.LNil && state.Same(h, x.metamethod(b, "__lt")) {
 			call(L, h, 1, b, a)
 			return luastd.Push(L, lua.LBool(!lua.LVAsBool(luastd.Pop(L))))
 		}

@@ -353,6 +353,7 @@ func (m *Machine) migrateStep(key lua.LValue) (over bool) {
 		m.ownRoots().put(o.withMigrating(false))
 		m.announce(o.name)
 	}
+	m.pack()
 	return over || err != nil
 }
 

@@ -2,6 +2,7 @@ package luafsm
 
 import (
 	"cmp"
+	"math"
 
 	"github.com/syncsh/syncsh/internal/lua/lualib"
 	"github.com/syncsh/syncsh/internal/lua/luastd"
@@ -23,14 +24,10 @@ func tableMaxn(L *lua.LState) int {
 	x := execOf(L)
 	t := checkTable(L, 1)
 	x.must(x.Steps(iterSteps * t.Count(x.view)))
-	most := 0.0
-	t.Each(x.view, func(k, _ lua.LValue) bool {
-		if n, ok := k.(lua.LNumber); ok {
-			most = max(most, float64(n))
-		}
-		return true
-	})
-	return luastd.Push(L, lua.LNumber(most))
+	numbers := t.Range(x.view, lua.LNumber(math.Inf(1)), true)
+	last, _, _ := numbers.Next()
+	most, _ := last.(lua.LNumber)
+	return luastd.Push(L, max(most, 0))
 }
 
 func tableInsert(L *lua.LState) int {
@@ -144,6 +141,7 @@ func tableSort(L *lua.LState) int {
 	list := make([]lua.LValue, n)
 	for i := range list {
 		list[i] = t.GetIndex(x.view, i+1)
+		x.must(x.Steps(0)) // fails once the call has reached too many tables
 	}
 	before := L.Get(2)
 	less := func(a, b lua.LValue) (bool, error) {

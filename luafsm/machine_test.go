@@ -22,16 +22,25 @@ type rig struct {
 	seed  uint64
 }
 
+var packed = flag.Bool("packed", false, "make the machines of the tests pack all that they can")
+
+func testOptions() Options {
+	if *packed {
+		return Options{Room: LeastRoom}
+	}
+	return Options{}
+}
+
 // newRig returns a rig with a state machine of the current version, at index 0.
 func newRig(t testing.TB) *rig {
-	return &rig{t: t, m: NewCurrent(Options{}), clock: 1_000_000, seed: 7}
+	return &rig{t: t, m: NewCurrent(testOptions()), clock: 1_000_000, seed: 7}
 }
 
 // newRigV1 returns a rig at machine version 1. The machine version selects which release's
 // behaviour the state machine follows, so that old logs replay unchanged. Version 1 has all the
 // legacy behaviours in machine_quirks.go.
 func newRigV1(t testing.TB) *rig {
-	return &rig{t: t, m: New(Options{}), clock: 1_000_000, seed: 7}
+	return &rig{t: t, m: New(testOptions()), clock: 1_000_000, seed: 7}
 }
 
 // batch encodes the given commands as the data of one log entry.
@@ -212,7 +221,7 @@ func restored(t testing.TB, m *Machine) *Machine {
 	if err := v.Dump(&b); err != nil {
 		t.Fatal(err)
 	}
-	out, err := Restore(&b, Options{})
+	out, err := Restore(&b, Options{Room: m.opts.Room})
 	if err != nil {
 		t.Fatal(err)
 	}

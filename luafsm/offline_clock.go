@@ -19,7 +19,6 @@ import (
 func (m *Machine) ResetClock(toMs int64, times map[string][]string) {
 	byMs := toMs - m.clock
 	moved := map[string]map[float64]float64{} // by object: old time -> new time
-	m.begin()
 	for _, name := range m.roots.names() {
 		o := m.roots.named(name)
 		d := m.prog.class(o)
@@ -27,10 +26,12 @@ func (m *Machine) ResetClock(toMs int64, times map[string][]string) {
 			continue
 		}
 		moved[name] = map[float64]float64{}
+		move := timeMove{m, o.table, byMs, moved[name]}
 		for _, path := range times[d.script] {
-			moveTimes(o.table, strings.Split(path, "."), byMs, moved[name])
+			move.below(nil, strings.Split(path, "."))
 		}
 	}
+	m.begin()
 	m.clock = toMs
 	machine := m.store.Section(sectionMachine)
 	sure(machine.SetString("clock", lua.LNumber(toMs)), machine.SetString(keySteppedTimer, lua.LNil))
@@ -39,23 +40,52 @@ func (m *Machine) ResetClock(toMs int64, times map[string][]string) {
 	m.moveTimers(byMs, moved)
 }
 
-// moveTimes shifts the times at a path below t. It records their old and new values in the
-// moved map.
-func moveTimes(t *state.Table, path []string, byMs int64, moved map[float64]float64) {
-	if len(path) == 1 {
-		if at, ok := t.GetString(nil, path[0]).(lua.LNumber); ok {
-			to := shiftedTime(float64(at), byMs)
-			moved[float64(at)] = to
-			sure(t.SetString(path[0], lua.LNumber(to)))
+// A timeMove shifts the times in one object. They may be in more packed tables than one transaction has the
+// memory for, so each gets its own.
+type timeMove struct {
+	m     *Machine
+	root  *state.Table
+	byMs  int64
+	moved map[float64]float64 // old time -> new time
+}
+
+// below shifts the times at a path below the table that the keys lead to.
+func (tm *timeMove) below(keys []lua.LValue, path []string) {
+	t := tm.tableAt(keys)
+	switch {
+	case t == nil:
+	case len(path) == 1:
+		tm.field(keys, path[0])
+	case path[0] != "*":
+		tm.below(append(keys, lua.LString(path[0])), path[1:])
+	default:
+		r := t.Range(nil, lua.LNil, false)
+		for k, _, ok := r.Next(); ok; k, _, ok = r.Next() {
+			tm.below(append(keys, k), path[1:])
 		}
-		return
 	}
-	t.Each(nil, func(k, v lua.LValue) bool {
-		if inner, ok := state.TableOf(v); ok && (path[0] == "*" || k == lua.LString(path[0])) {
-			moveTimes(inner, path[1:], byMs, moved)
-		}
-		return true
-	})
+}
+
+// field shifts a field of the table that the keys lead to, if it is a number.
+func (tm *timeMove) field(keys []lua.LValue, name string) {
+	tm.m.begin()
+	t := tm.tableAt(keys)
+	if at, ok := t.GetString(nil, name).(lua.LNumber); ok {
+		to := shiftedTime(float64(at), tm.byMs)
+		tm.moved[float64(at)] = to
+		sure(t.SetString(name, lua.LNumber(to)))
+	}
+	tm.m.commit()
+	tm.m.pack()
+}
+
+// tableAt returns the table that the keys lead to, or nil.
+func (tm *timeMove) tableAt(keys []lua.LValue) *state.Table {
+	t := tm.root
+	for i := 0; i < len(keys) && t != nil; i++ {
+		t, _ = state.TableOf(t.Get(nil, keys[i]))
+	}
+	return t
 }
 
 // shiftedTime shifts a time in seconds. The result is the value of now() in the millisecond in

@@ -66,7 +66,7 @@ func (t *Tracer) Outline() Outline { return t.m.outline() }
 // Objects returns the table of all objects. Only Edit may change it.
 func (t *Tracer) Objects() *state.Table { return t.m.store.Root() }
 
-// Edit changes the objects directly, in a transaction.
+// Edit changes the objects directly, in a transaction. It must look up the nested tables that it changes.
 func (t *Tracer) Edit(edit func(*state.Store) error) error {
 	t.m.begin()
 	if err := edit(t.m.store); err != nil {
@@ -74,6 +74,7 @@ func (t *Tracer) Edit(edit func(*state.Store) error) error {
 		return err
 	}
 	t.m.commit()
+	t.m.pack()
 	return nil
 }
 
@@ -171,6 +172,7 @@ func (t *Tracer) Refire(as *Effect) *Effect {
 	m.fire(timeKey(set.Due, id), set.Due, id, record)
 	m.happened(command.AppendOK(nil, as.Index, codec.AppendInt(codec.AppendArrayLen(nil, 1), 1))) // as tick reports a timer
 	m.repair()
+	m.pack()
 	return t.finish(nil)
 }
 
@@ -186,6 +188,7 @@ func (t *Tracer) WithoutQuota(run func() *Effect) *Effect {
 // The function's Effect has its Writes only afterwards.
 func (t *Tracer) Try(run func() *Effect) (result []byte) {
 	t.m.store.Begin()
+	defer t.m.pack()
 	defer t.m.store.Rollback()
 	effect := run()
 	t.m.store.Report(writeRecorder{effect})

@@ -222,8 +222,8 @@ function Box.replicated:quiet() cancel(1) pad(self) end
 function Box.replicated:shrink() self.rows.r20 = {} end`)
 	r.call("box", "later")
 	base := r.m
-	// These delete records, whose discounts make up for the missing byte.
-	excused := map[string]bool{"delete": true, "edit_and_delete": true, "rescue": true, "bury": true, "quiet": true}
+	// These delete records, whose discounts or savings make up for the missing byte.
+	excused := map[string]bool{"delete": true, "edit_and_delete": true, "rescue": true, "bury": true, "shift": true, "quiet": true}
 	for _, method := range []string{"grow", "delete", "edit_and_delete", "rescue", "rename", "bury", "shift", "later", "quiet", "shrink"} {
 		r.m = restored(t, base)
 		if res := r.call("box", method); res.Code != command.CodeOK {

@@ -31,7 +31,7 @@ func newRigWithPeople(t *testing.T, version int) (r *rig, recordBytes int64) {
 // A million records must stay below the alarm of a node with 2 GiB, which allows 429 bytes for each.
 // A snapshot counts by the rules of its own version, whether it is restored or only measured.
 func TestRecordsCountByTheMachineVersion(t *testing.T) {
-	for version, want := range map[int]int64{1: 578, 6: 578, 7: 421} {
+	for version, want := range map[int]int64{1: 578, 6: 578, 7: 421, 9: 421, 10: 147} {
 		r, got := newRigWithPeople(t, version)
 		if got != want {
 			t.Errorf("version %d: a record counts %d bytes, want %d", version, got, want)
@@ -154,7 +154,8 @@ func TestFullQuotaAdmitsWhatVersion6Did(t *testing.T) {
 
 func TestExcusedGrowthIsBoundedAndLeavesTheOverdraft(t *testing.T) {
 	const rows, discounts = 700, 700 * 20 * 20 // more than the overdraft
-	r := newQueueRig(t, MachineVersion, "queue", 1)
+
+	r := newQueueRig(t, 9, "queue", 1) // later, these records are small; see TestLostSavingsAreExcusedWithinBounds
 	r.mustDeploy("shelves.lua", shelvesScript)
 	for range rows / 100 {
 		r.expect("add", show(r.call("shelves", "add", 100, 20)), "")
@@ -183,7 +184,7 @@ func TestExcusedGrowthStaysNearTheDefaultQuota(t *testing.T) {
 	const quota = 8 << 20
 	for _, held := range []float64{0, 1} {
 		r := newRigV1(t)
-		r.apply(command.AppendUpgrade(nil, MachineVersion))
+		r.apply(command.AppendUpgrade(nil, 9))
 		r.mustDeploy("shelves.lua", shelvesScript)
 		r.set(command.DerivedQuota, quota)
 		for range rows / 100 {

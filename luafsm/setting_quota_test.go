@@ -29,7 +29,7 @@ func TestQuotaRefusesOnlyGrowth(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("hoard.lua", hoard)
 	empty := r.m.Usage().Bytes
-	r.set("state_bytes", float64(empty+3*(40+12+1000)-64)) // three fields of a small record
+	r.set("state_bytes", float64(empty+128+3*(40+12+1000)-64)) // a table that is no longer small, with three fields
 	for _, k := range []string{"a", "b", "c"} {
 		if res := r.call("hoard", "put", k, 1000); res.Code != command.CodeOK {
 			t.Fatalf("put %s within the quota: %s", k, show(res))
@@ -140,8 +140,10 @@ func TestMeasureAgreesWithTheMachine(t *testing.T) {
 	}
 	// Each object has two tables (itself and "rows") of 128 bytes each, two entries of 64 bytes
 	// each, and the 4-byte key "rows". The string that it stores comes on top of that.
-	const small = 128 + 64 + 4 + 128 + 64
-	want := []ObjectSize{{"b", small + 100_000}, {"d", small + 100_000}, {"a", small}}
+	const large = 128 + 64 + 4 + 128 + 64
+	// A small "rows" counts 5 bytes, 9 for its key and 13 for the string, of which its entry includes 24.
+	const small = 128 + 64 + 4 + 5 + 9 + 13 - 24
+	want := []ObjectSize{{"b", large + 100_000}, {"d", large + 100_000}, {"a", small}}
 	size, objects, err := Measure(bytes.NewReader(dump.Bytes()), 3)
 	if err != nil || size != r.m.Usage().Bytes || !slices.Equal(objects, want) || !slices.Equal(r.m.Largest(3), want) {
 		t.Errorf("measured %d bytes, %v, %v; the machine has %d, %v; want %v", size, objects, err, r.m.Usage().Bytes, r.m.Largest(3), want)

@@ -66,7 +66,7 @@ const (
 
 // State is what a Monitor compacts.
 type State interface {
-	// Size returns the size of the state, as counted for the quota.
+	// Size returns a size of the state that falls with its memory.
 	Size() int64
 	// Compact compacts the state if that could free the given number of bytes, and reports whether
 	// anything has moved. It returns once the originals are garbage, or ctx is done.

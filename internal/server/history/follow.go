@@ -25,7 +25,7 @@ func (p *Past) Copy(m *luafsm.Machine) (*luafsm.Machine, error) {
 
 // CopyChecked is like Copy, but calls check now and then, and returns its first error.
 func (p *Past) CopyChecked(m *luafsm.Machine, check func() error) (*luafsm.Machine, error) {
-	return m.Clone(luafsm.Options{Memo: p.memo}, check)
+	return m.Clone(p.machine, check)
 }
 
 // A Follower reads the log of a running node, including what the node writes after Open.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/diag"
+	"github.com/syncsh/syncsh/internal/server/memory"
 	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/persist"
 	"github.com/syncsh/syncsh/raft"
@@ -31,15 +32,15 @@ type Past struct {
 	// 1,000 steps, 10,000 and so on. Nothing limits their number.
 	LongMigration func(steps int)
 
-	files *persist.Past
-	last  raft.Index // last index in the log
-	sure  raft.Index // highest index known to be committed
-	ended raft.Index // where the log ends, if that is before the newest snapshot; otherwise 0
-	whole bool       // the log starts at index 1
-	memo  *luafsm.Memo
-	at    raft.SnapshotMeta // term and configuration of the latest replay
-	total uint64            // indexes to replay
-	done  uint64
+	files   *persist.Past
+	last    raft.Index // last index in the log
+	sure    raft.Index // highest index known to be committed
+	ended   raft.Index // where the log ends, if that is before the newest snapshot; otherwise 0
+	whole   bool       // the log starts at index 1
+	machine luafsm.Options
+	at      raft.SnapshotMeta // term and configuration of the latest replay
+	total   uint64            // indexes to replay
+	done    uint64
 
 	diverged []persist.Divergence // where the node's own snapshots may be wrong
 }
@@ -60,7 +61,7 @@ func Open(path string, f persist.FS) (*Past, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &Past{files: files, memo: new(luafsm.Memo)}
+	p := &Past{files: files, machine: luafsm.Options{Memo: new(luafsm.Memo), Room: room()}}
 	if err := files.CheckHeaders(); err != nil {
 		p.Doubt(diag.UnverifiedHistory, "%v", err)
 	}
@@ -127,6 +128,10 @@ func (p *Past) HasAfter(index uint64) bool {
 	return errors.Is(p.files.Entries(raft.Index(index), func(raft.Entry, bool) error { return errEnough }), errEnough)
 }
 
+// room returns how large a state may be without being packed: a quarter of the memory, as on a node. Beside a node
+// it is at most half of what is free, since a replay may need two copies.
+func room() int64 { return max(min(memory.Available()/4, memory.Free()/2), 0) }
+
 // start returns a state machine restored from the newest snapshot at or before the given
 // index. With no such snapshot, it returns an empty machine if the log starts at index 1.
 func (p *Past) start(at raft.Index) (*luafsm.Machine, error) {
@@ -146,7 +151,7 @@ func (p *Past) start(at raft.Index) (*luafsm.Machine, error) {
 		return nil, errors.Join(first, missing("history does not go back to index %d%s", at, p.reach()))
 	}
 	p.at = raft.SnapshotMeta{}
-	return luafsm.New(luafsm.Options{Memo: p.memo}), nil
+	return luafsm.New(p.machine), nil
 }
 
 // reach returns a suffix for error messages that says where history begins.
@@ -168,7 +173,7 @@ func (p *Past) restore(s raft.SnapshotMeta) (m *luafsm.Machine, err error) {
 	r, err := p.files.OpenSnapshot(s)
 	if err == nil {
 		defer r.Close()
-		m, err = luafsm.Restore(r, luafsm.Options{Memo: p.memo})
+		m, err = luafsm.Restore(r, p.machine)
 	}
 	if err != nil {
 		p.Doubt(diag.UnverifiedHistory, "could not verify the replay against the snapshot at index %d: %v", s.Index, err)

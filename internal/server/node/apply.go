@@ -27,7 +27,7 @@ const yieldBytes = 16 << 10
 const reportEvery = 5 * time.Millisecond
 
 // Once per sweepEvery, an idle applier visits up to sweepTables tables to free data that no
-// retained version needs. A busy applier sweeps as it runs calls.
+// retained version needs. A busy applier sweeps as it runs calls. The same goes for packing.
 const (
 	sweepEvery  = 100 * time.Millisecond
 	sweepTables = 1 << 14
@@ -56,10 +56,8 @@ func (n *Node) apply(a *replica.Applier) {
 			req.response <- a.DigestAt(req.index)
 			continue
 		case <-sweep:
-			more := a.Sweep(sweepTables)
-			if n.boundVersions(a); !more && n.holders.versions.Load() == 0 {
-				sweep = nil
-			} else {
+			sweep = nil
+			if n.tidy(a) {
 				sweep = time.After(sweepEvery)
 			}
 			continue
@@ -123,6 +121,19 @@ func (n *Node) apply(a *replica.Applier) {
 		n.serveStale(a, works)
 		n.watches.Step(a)
 	}
+}
+
+// tidy frees memory that the state no longer needs, and reports whether more may follow.
+func (n *Node) tidy(a *replica.Applier) bool {
+	weight := a.Weight()
+	unpacked := a.PackAhead()
+	if a.Weight() != weight {
+		n.stale.forgetIdle() // that version would keep what was packed
+		n.account(a)
+	}
+	unswept := a.Sweep(sweepTables)
+	n.boundVersions(a)
+	return unpacked || unswept || n.holders.versions.Load() > 0
 }
 
 func (n *Node) report(a *replica.Applier, done replica.Done) {
@@ -199,7 +210,7 @@ func (n *Node) discardState(index raft.Index) {
 // stale reads keep using it meanwhile. Otherwise it is discarded first.
 func (e effects) Install(meta raft.SnapshotMeta) (*luafsm.Machine, error) {
 	var discard func()
-	if e.n.pins.applier.Size() > e.n.budget.Versions {
+	if e.n.pins.applier.Weight() > e.n.budget.Versions {
 		discard = func() { e.n.discardState(meta.Index) }
 	}
 	m, err := e.n.store.InstallOver(meta, discard)

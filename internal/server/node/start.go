@@ -217,16 +217,19 @@ func (n *Node) readBootstrap() (gossip.BootstrapState, error) {
 // code and the errors of calls and timers. If Config.Print is set, the output goes there
 // instead, but only on the leader.
 func (n *Node) machineOptions() luafsm.Options {
+	o := luafsm.Options{Failed: n.callFailed, Timers: n.calls.Timers(), Room: n.holders.budget.State}
 	if n.cfg.Print == nil {
-		return luafsm.Options{Print: n.print, TimerFailure: n.timerFailed, Failed: n.callFailed, Timers: n.calls.Timers()}
+		o.Print, o.TimerFailure = n.print, n.timerFailed
+		return o
 	}
-	return luafsm.Options{Failed: n.callFailed, Timers: n.calls.Timers(), Print: func(object, text string) {
+	o.Print = func(object, text string) {
 		if n.leads.Load() {
 			n.applier.printing.Store(true)
 			defer n.applier.printing.Store(false)
 			n.print(object, text)
 		}
-	}}
+	}
+	return o
 }
 
 func (n *Node) print(object, text string) {

@@ -49,10 +49,10 @@ func (r *rebase) persistOptions() persist.Options {
 
 // rewrite implements persist.Options.Rewrite.
 func (r *rebase) rewrite(snapshot io.Reader, entries []raft.Entry) (raft.Index, func(io.Writer) error, error) {
-	m := luafsm.New(luafsm.Options{})
+	m := luafsm.New(luafsm.Options{Room: luafsm.LeastRoom})
 	if snapshot != nil {
 		var err error
-		if m, err = luafsm.Restore(snapshot, luafsm.Options{}); err != nil {
+		if m, err = luafsm.Restore(snapshot, luafsm.Options{Room: luafsm.LeastRoom}); err != nil {
 			return 0, nil, err
 		}
 	}

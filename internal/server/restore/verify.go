@@ -227,7 +227,7 @@ func (r *Report) load(file string, meta raft.SnapshotMeta, open func() (*persist
 		return err
 	}
 	defer snapshot.Close()
-	m, err := luafsm.Restore(snapshot, luafsm.Options{})
+	m, err := luafsm.Restore(snapshot, luafsm.Options{Room: luafsm.LeastRoom})
 	if err == nil {
 		_, err = io.Copy(io.Discard, snapshot) // only the end of the file shows that it is complete
 	}

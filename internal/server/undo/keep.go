@@ -47,11 +47,11 @@ func (r *Replay) copyReal(p path) error {
 		}
 		above, keys = p, slices.Collect(differingKeys(real, ideal))
 	}
-	table, ok := state.TableOf(valueAt(r.ideal, above))
-	if !ok {
-		return nil
-	}
 	return r.ideal.Edit(func(store *state.Store) error {
+		table, ok := state.TableOf(valueAt(r.ideal, above))
+		if !ok {
+			return nil
+		}
 		for _, key := range keys {
 			value, err := store.Copy(nil, valueAt(r.real, append(slices.Clip(above), key)), anySize, nil)
 			if err != nil {

@@ -1,0 +1,142 @@
+package luafsm
+
+import (
+	"fmt"
+
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/luafsm/state"
+	lua "github.com/yuin/gopher-lua"
+)
+
+// Small tables count as if they were packed (see package state), so a state within its quota may be several times
+// too large for the voters' memory when it is unpacked. Such a state is outgrown, which all replicas agree on.
+// Its small tables are packed, and a call may reach only as many as call_bytes pays for. Any other state is left
+// as it is, unless this process has less memory than the voters.
+
+const (
+	// keyRoomNeeded is the key, in the "machine" section, of the result of Machine.roomNeeded after the last entry.
+	// A dump has that section before the objects, so a restore knows in time whether to pack them.
+	keyRoomNeeded = "room_needed"
+	// roomUnit is what that number is rounded down to, so that it seldom changes.
+	roomUnit = 1 << 20
+	// neverEnoughRoom is that number for an outgrown state.
+	neverEnoughRoom = quotaMax
+
+	// The voters' memory has a margin of 1/marginShare beyond the capacity.
+	marginShare = 16
+)
+
+// LeastRoom is an Options.Room with which a machine packs all that it can. That suits a program that reads a
+// state once and runs no calls.
+const LeastRoom = 1
+
+// outgrown reports whether the state needs packing to fit the capacity. That never holds for a state that
+// machine version 9 would have admitted.
+func (m *Machine) outgrown() bool {
+	if m.forked != nil { // a fork has no sizes
+		return m.forked.outgrown
+	}
+	capacity, unpacked := m.limits.capacity(), m.store.UnpackedSize()
+	fits := capacity + capacity/marginShare + overdraftBytes
+	if capacity == 0 || unpacked <= fits { // fast path: most calls need not sum the sections
+		return false
+	}
+	saving := unpacked - m.store.Size()
+	return saving > fits || saving > capacity/marginShare && m.inQuota()+saving > fits
+}
+
+// roomNeeded returns the least Options.Room with which the objects stay unpacked.
+func (m *Machine) roomNeeded() int64 {
+	l := m.limits
+	switch {
+	case !l.countsSavings():
+		return 0
+	case m.outgrown():
+		return neverEnoughRoom
+	case m.store.UnpackedSize() < roomUnit: // fast path
+		return 0
+	}
+	bytes := m.store.Root().UnpackedSize()
+	bytes -= bytes / (marginShare + 1)
+	if 0 < l.derivedQuota && l.derivedQuota < l.capacity() { // the voters hold more than their room
+		bytes = int64(float64(bytes) * float64(l.derivedQuota) / float64(l.capacity()))
+	}
+	return bytes / roomUnit * roomUnit
+}
+
+// noteRoomNeeded updates keyRoomNeeded in the "machine" section, within a transaction.
+func (m *Machine) noteRoomNeeded(machine *state.Table) {
+	needed := m.roomNeeded()
+	if needed == numberOf(machine, nil, keyRoomNeeded) {
+		return
+	}
+	stored := lua.LNil
+	if needed > 0 {
+		stored = lua.LNumber(needed)
+	}
+	sure(machine.SetString(keyRoomNeeded, stored))
+}
+
+// lacksRoom reports whether a machine must pack a state, given the result of Machine.roomNeeded.
+func (o *Options) lacksRoom(needed int64) bool {
+	return needed == neverEnoughRoom || 0 < o.Room && o.Room < max(needed, roomUnit)
+}
+
+// packsDump reports whether a restore must pack the rest of a dump, given a section that it has read.
+func (o *Options) packsDump(name string, section *state.Table) bool {
+	if name != sectionMachine {
+		return false
+	}
+	var l limits
+	l.readRules(section)
+	return l.countsSavings() && o.lacksRoom(numberOf(section, nil, keyRoomNeeded))
+}
+
+// packingRoom returns the weight that the state must be packed into, or 0 if it may stay as it is.
+func (m *Machine) packingRoom() int64 {
+	room := m.limits.capacity()
+	if own := m.opts.Room; own > 0 && (room == 0 || own < room) {
+		room = own
+	}
+	if room == 0 || m.store.UnpackedSize() <= room || !m.limits.countsSavings() || !m.opts.lacksRoom(m.roomNeeded()) {
+		return 0
+	}
+	return room
+}
+
+// pack does the packing that is due. Whatever adds or unpacks tables calls it afterwards, at a point where the
+// machine holds no nested table. That includes a dry run, since a rollback doesn't pack what it has unpacked.
+func (m *Machine) pack() {
+	if room := m.packingRoom(); room > 0 {
+		m.store.Pack(room)
+	} else {
+		m.store.StopPacking()
+	}
+}
+
+// PackAhead does about a millisecond of the packing that later calls would otherwise share, and reports whether
+// more remains. Like Compact, it changes no result, and may be called between any two entries.
+func (m *Machine) PackAhead() bool {
+	room := m.packingRoom()
+	return room > 0 && m.store.PackAhead(room)
+}
+
+// Weight returns the size of the whole state, plus what its small tables take for not being packed.
+func (m *Machine) Weight() int64 { return m.store.Weight() }
+
+// reach is the store's Reach hook. It can't raise an error in the middle of a table's operation, so the call
+// fails at its next instruction or charge.
+func (x *exec) reach(bytes int) {
+	x.reached += bytes
+	switch lent := x.limits.callBytes - x.credit; {
+	case x.reached > x.limits.callBytes && x.fatal == nil:
+		x.kill(errReach(x.limits.callBytes))
+	case x.reached > lent && x.fatal == nil: // a dry run borrows as much as the greater of its two charges
+		x.borrow(x.bytes + min(x.reached-lent, x.credit))
+	}
+}
+
+func errReach(callBytes int) *failure {
+	return &failure{command.CodeBudget, fmt.Sprintf("record limit of a call reached: in a state this large, a call can read %d nested tables, or change less than half as many; "+
+		"raise the setting call_bytes, or work in pages with table.range, or migrate in steps with the option stepwise", callBytes/state.ReachBytes)}
+}
