@@ -106,10 +106,13 @@ type recorder struct {
 // once.
 var scriptCache = new(luafsm.Memo)
 
-func newMachine() *luafsm.Machine { return luafsm.New(luafsm.Options{Memo: scriptCache}) }
+// packing is for the machines that replay a run. They pack all that they can, and the one that records it packs nothing.
+var packing = luafsm.Options{Memo: scriptCache, Room: luafsm.LeastRoom}
+
+func newMachine() *luafsm.Machine { return luafsm.New(packing) }
 
 func newRecorder(seed uint64) *recorder {
-	r := &recorder{run: &run{seed: seed}, m: newMachine(), clock: 1_800_000_000_000}
+	r := &recorder{run: &run{seed: seed}, m: luafsm.New(luafsm.Options{Memo: scriptCache}), clock: 1_800_000_000_000}
 	r.m.WatchTopic(luafsm.TopicAll)
 	r.steps = []step{r.observe()}
 	return r
@@ -194,7 +197,7 @@ func dumpOf(m *luafsm.Machine) *bytes.Buffer {
 }
 
 func restored(m *luafsm.Machine) *luafsm.Machine {
-	return must(luafsm.Restore(dumpOf(m), luafsm.Options{Memo: scriptCache}))
+	return must(luafsm.Restore(dumpOf(m), packing))
 }
 
 var querier = luafsm.NewQuerier()

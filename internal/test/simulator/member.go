@@ -134,6 +134,9 @@ func (m *member) boot() error {
 			Untrusted: m.lossy, FlushMs: flushMs, PeriodMs: m.periodMs(),
 		},
 	}
+	if (w.seed+uint64(m.id))%2 == 0 { // members that pack their tables must agree with those that don't
+		config.Machine.Room = luafsm.LeastRoom
+	}
 	config.Replica.Raft.ID, config.Replica.Raft.Seed = m.id, w.rng.Uint64()
 	m.configurePolicies(&config.Replica)
 	m.configureTimeout(&config.Replica.Raft)
