@@ -136,6 +136,37 @@ for i = 1, %d do q:reserve_or_wait("worker" .. i) end`, priority, workers))
 	}
 }
 
+// A move that sets no timer can't overdraw the quota as a reservation does. It must fit all the same, even
+// if it is the one that makes the line or the keys too large to count as a small table.
+func TestSingleMoveFitsAtAnyLength(t *testing.T) {
+	effort.Long(t)
+	// Each move leaves the job with the key k ready. In the last, the timer makes the move.
+	for name, c := range map[string]struct{ setup, move string }{
+		"an ack starts a follower": {`add(1, {key = k}) reserve() add(2, {key = k})`, `q:ack(q:find(k).place)`},
+		"a job fails":              {`add(1, {key = k}) reserve()`, `q:fail(q:find(k).place)`},
+		"a job is cancelled":       {`add(1, {key = k}) add(2, {key = "other", delay = 9})`, `q:cancel("other")`},
+		"the last job falls due":   {`add(1, {key = k, delay = 1})`, `true`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := libraryRig(t, "pqueue", "", "nil")
+			for i := range 100 {
+				// The new job is the most urgent, so reserve takes that.
+				prelude := fmt.Sprintf(`local k = "key%d"
+local q = pqueue
+local function add(value, options) options.priority = -%[1]d q:add(value, options) end
+local function reserve() assert(pqueue:reserve().key == k) end
+`, i)
+				r.set("state_bytes", 0)
+				r.mustExec(prelude + c.setup)
+				r.fillQuota()
+				r.mustExec(prelude + "assert(" + c.move + ")")
+				r.runFor(1000)
+				r.expect(fmt.Sprint("the state of job ", i), r.mustExec(prelude+"return q:find(k).state"), "ready")
+			}
+		})
+	}
+}
+
 // The alarm that wakes idle workers is the timer expire(0). A reset of the clock must not take that
 // argument for a time.
 func TestAlarmOutlastsAResetOfTheClock(t *testing.T) {
