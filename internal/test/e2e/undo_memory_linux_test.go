@@ -3,13 +3,14 @@ package e2e
 import (
 	"flag"
 	"fmt"
+	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/syncsh/syncsh/client"
 )
 
-var undoBaseline = flag.String("undo.baseline", "", "run TestUndoMemory, a benchmark, which compares this build with the given binary")
+var undoBaseline = flag.String("undo.baseline", "", "a binary that TestUndoMemory measures beside this build")
 
 // documents has the methods of accounts, for rows with a text of 2,000 bytes.
 const documents = `local A = object "accounts"
@@ -19,12 +20,13 @@ function A.replicated:add(from, to)
 end
 function A.replicated:credit() self.rows.acct1.cents = self.rows.acct1.cents + 1 end`
 
-// TestUndoMemory prints the peak memory with which this build and another undo one call, beside a state that
-// no other call has changed since. Both run dry, so that they get the same history.
+// TestUndoMemory prints the peak memory with which this build undoes one call, beside a state that no other call
+// has changed since. With -undo.baseline it measures another build too. The undos are dry runs, so that both
+// get the same history.
 func TestUndoMemory(t *testing.T) {
 	const batch = 2000
-	if *undoBaseline == "" {
-		t.Skip("a benchmark: give -undo.baseline")
+	if !strings.Contains(flag.Lookup("test.run").Value.String(), t.Name()) {
+		t.Skip("a benchmark: select it with -run TestUndoMemory")
 	}
 	for _, data := range []struct {
 		name, script string
@@ -65,10 +67,14 @@ func TestUndoMemory(t *testing.T) {
 				}
 				return undo.ProcessState.SysUsage().(*syscall.Rusage).Maxrss >> 10
 			}
-			baseline := peakMiB(*undoBaseline)
 			current := peakMiB(binary)
-			fmt.Printf("%d %s, %d MiB of state; peak MiB: %d, baseline %d, ratio %.2f\n",
-				data.count, data.name, c.awaitEqual(1).State.Bytes>>20, current, baseline, float64(current)/float64(baseline))
+			comparison := ""
+			if *undoBaseline != "" {
+				baseline := peakMiB(*undoBaseline)
+				comparison = fmt.Sprintf(", baseline %d, ratio %.2f", baseline, float64(current)/float64(baseline))
+			}
+			fmt.Printf("%d %s, %d MiB of state; peak MiB: %d%s\n",
+				data.count, data.name, c.awaitEqual(1).State.Bytes>>20, current, comparison)
 		})
 	}
 }
