@@ -35,7 +35,7 @@ func TestWorkflowHasEveryStep(t *testing.T) {
 	}
 }
 
-// No tier passes -short, and make suite repeats only tests that get their tier from package effort.
+// No tier passes -short, so a test must get its tier from package effort, which also rejects a misspelt one.
 func TestTiersComeFromEffort(t *testing.T) {
 	effort.Long(t)
 	for _, source := range parseModule(t, true) {

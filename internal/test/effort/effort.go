@@ -4,9 +4,8 @@
 //	make integration    TEST_TIER=integration go test
 //	make release-check  TEST_TIER=release go test
 //
-// A test runs in every tier unless it says otherwise. The Makefile's longer targets repeat it only if
-// it uses this package, directly or through a helper: see the command in ./tiered. make test must be
-// quick, and the same on every host, so:
+// A test runs in every tier unless it says otherwise. make test must be quick, and the same on every
+// host, so:
 //
 //   - A test with many seeds, cases or records takes their number from [Pick] or [Sample]. Each
 //     tier runs a subset of the next.
@@ -69,7 +68,7 @@ func Integration(t testing.TB) {
 }
 
 // Long is like [Integration], but a test that is selected with -run also runs in the quick tier. That is
-// how make race runs it.
+// how make race runs the long tests of some packages.
 func Long(t testing.TB) {
 	t.Helper()
 	if flag.Lookup("test.run").Value.String() == "" {
