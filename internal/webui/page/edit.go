@@ -6,7 +6,9 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
+	"slices"
 
 	"github.com/syncsh/syncsh/internal/cli/scan"
 	"github.com/syncsh/syncsh/internal/cli/shell"
@@ -87,10 +89,13 @@ func (c *Console) draft(ctx context.Context, l location) (draft, error) {
 		d.Text = r.String()
 		d.IsText = d.Text == tty.Harmless(d.Text) // else a browser would change it, as it does \r\n
 	}
+	tooLong := len(d.Text) > valueBytesMax
 	if !d.IsText {
-		d.Text = cellOf(value, valueBytesMax).Text
+		literal := cellOf(value, valueBytesMax)
+		d.Text = literal.Text
+		tooLong = literal.Clipped
 	}
-	if len(d.Text) > valueBytesMax {
+	if tooLong {
 		return draft{Path: target, Digest: d.Digest, Fixed: "This value is too long to edit here."}, nil
 	}
 	if kindOf(value) == kindTable {
@@ -148,11 +153,25 @@ func editChunk(object, target string, value []byte) string {
 		old, replacement = "a", "b"
 	}
 	unchanged := target + " == " + old
-	switch r := codec.NewReader(value); {
+	switch {
+	case hasNaN(value):
+		unchanged = fmt.Sprintf("(%s)(%s, %s)", equalWithNaN, target, old)
 	case kindOf(value) == kindTable:
 		unchanged = fmt.Sprintf("table.equal({%s}, {%s})", target, old)
-	case kindOf(value) == kindNumber && math.IsNaN(r.Number()):
-		unchanged = target + " ~= " + target
 	}
 	return fmt.Sprintf("local %s, %s = ... assert(%s, '%s') %s = %[2]s", old, replacement, unchanged, changedMessage, target)
+}
+
+// equalWithNaN is a Lua function like table.equal, but for any values, and NaN equals itself.
+const equalWithNaN = `function(...) local function same(a, b) ` +
+	`if type(a) ~= "table" or type(b) ~= "table" then return a == b or a ~= a and b ~= b end ` +
+	`for k, v in pairs(a) do if not same(v, b[k]) then return false end end ` +
+	`return table.size(a) == table.size(b) ` +
+	`end return same(...) end`
+
+func hasNaN(value []byte) bool {
+	if r := codec.NewReader(value); kindOf(value) == kindNumber {
+		return math.IsNaN(r.Number())
+	}
+	return slices.ContainsFunc(slices.AppendSeq(elementsOf(value), maps.Values(fieldsOf(value))), hasNaN)
 }

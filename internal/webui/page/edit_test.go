@@ -51,6 +51,7 @@ func TestDraftIsExact(t *testing.T) {
 		`0.1 + 0.2`:                            "Lua",
 		`{1, {}, a = "\255", [2.5] = false}`:   "Lua",
 		`{a = ("x"):rep(1000), b = 2^53 + 2}`:  "Lua",
+		`"\rab" .. ("😀"):rep(530000)`:          "too long", // clipped at a character, its text has exactly the limit's length
 		`{a = math.huge}`:                      "would not survive",
 		`{("x"):rep(300000), ("y"):rep(1000)}`: "too large",
 	} {
@@ -77,7 +78,13 @@ func TestEditChunkComparesTheValue(t *testing.T) {
 	t.Parallel()
 	admin, _ := startShop(t)
 	c := openConsole(t, admin)
-	for value, seen := range map[string]any{`"a"`: "a", `{a = {1}}`: map[string]any{"a": []any{1}}, `0/0`: math.NaN(), `nil`: nil} {
+	for value, seen := range map[string]any{
+		`"a"`:         "a",
+		`{a = {1}}`:   map[string]any{"a": []any{1}},
+		`0/0`:         math.NaN(),
+		`{a = {0/0}}`: map[string]any{"a": []any{math.NaN()}},
+		`nil`:         nil,
+	} {
 		must(admin.ExecLua(t.Context(), `shop.v = `+value))
 		target, encoded, err := c.readEditable(t.Context(), location{"shop", []string{"v"}})
 		if err != nil {
@@ -87,8 +94,11 @@ func TestEditChunkComparesTheValue(t *testing.T) {
 		if _, err := admin.ExecLua(t.Context(), chunk, seen, 1); err != nil {
 			t.Errorf("%s, unchanged: %v", value, err)
 		}
-		if _, err := admin.ExecLua(t.Context(), chunk, seen, 2); err == nil || err.(*client.Error).Message != changedMessage {
-			t.Errorf("%s, changed: got the error %v, want %v", value, err, changedMessage)
+		for _, other := range []string{`1`, `{a = {2}}`, `{a = {0/0, 1}}`, `{a = {}}`} {
+			must(admin.ExecLua(t.Context(), `shop.v = `+other))
+			if _, err := admin.ExecLua(t.Context(), chunk, seen, 2); err == nil || err.(*client.Error).Message != changedMessage {
+				t.Errorf("%s, changed to %s: got the error %v, want %v", value, other, err, changedMessage)
+			}
 		}
 	}
 }
