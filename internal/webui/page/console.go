@@ -21,7 +21,7 @@ import (
 const (
 	// lookTimeout limits a request that a page repeats, since a node may be unreachable.
 	lookTimeout = 3 * time.Second
-	// pagesMax limits the open pages. Opening another one closes the one that has been silent longest.
+	// pagesMax limits the open pages. Opening another one closes one that has left, or has been silent longest.
 	pagesMax = 8
 	// idleMax is how long a page may be silent before its code is stopped. An open page polls
 	// several times a second, or once a second in the background.
@@ -132,7 +132,7 @@ func (c *Console) Ask(ctx context.Context, request []byte) []byte {
 func (c *Console) answer(ctx context.Context, r *consoleRequest, a *consoleAnswer) error {
 	if r.Op == "new" {
 		r.World = c.open()
-		c.monitor.forgetDenial() // the user's permissions may have changed
+		c.monitor.recheckDenial() // the user's permissions may have changed
 		c.permissions.forget()
 		c.catalog.forget()
 	}
@@ -141,6 +141,9 @@ func (c *Console) answer(ctx context.Context, r *consoleRequest, a *consoleAnswe
 	p := c.pages[r.World]
 	if p != nil {
 		p.used = time.Now()
+		if r.Op == "leave" { // so it is closed before a tab in the background, which may poll only once a minute
+			p.used = time.Time{}
+		}
 	}
 	c.mu.Unlock()
 	if p == nil {

@@ -61,10 +61,11 @@ type monitor struct {
 	// withheld is a string. Nodes log every denied request, so a denial is remembered. Reading it must
 	// not wait for mu, which is held while a node is silent.
 	withheld atomic.Value
+	recheck  atomic.Bool // the denial may be outdated
 }
 
-// forgetDenial makes the next status request ask for call statistics again.
-func (m *monitor) forgetDenial() { m.withheld.Store("") }
+// recheckDenial makes the next status request ask for call statistics again. The denial holds until then.
+func (m *monitor) recheckDenial() { m.recheck.Store(true) }
 
 // denial returns the node's error if the user may not read all objects, and otherwise "".
 func (m *monitor) denial() string {
@@ -109,14 +110,20 @@ func (m *monitor) samples() trend {
 }
 
 func (m *monitor) fetch(ctx context.Context, c *client.Client) (*client.Status, error) {
-	if m.denial() == "" {
-		now, err := c.StatusWithCalls(ctx)
-		if !denied(err) {
-			return now, err
-		}
-		m.withheld.Store(err.Error())
+	if m.denial() != "" && !m.recheck.Load() {
+		return c.Status(ctx)
 	}
-	return c.Status(ctx)
+	now, err := c.StatusWithCalls(ctx)
+	if err != nil && !denied(err) {
+		return nil, err
+	}
+	m.recheck.Store(false)
+	if err != nil {
+		m.withheld.Store(err.Error())
+		return c.Status(ctx)
+	}
+	m.withheld.Store("")
+	return now, nil
 }
 
 // unreachable returns the status that follows s when no node responds.

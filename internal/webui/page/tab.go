@@ -13,7 +13,7 @@ import (
 type tab struct {
 	*play.Prompt
 	idle      *time.Timer
-	used      time.Time    // of the latest request; guarded by Console.mu
+	used      time.Time    // of the latest request, or zero if it has left; guarded by Console.mu
 	refreshed atomic.Int64 // when the objects were last read for completion, in Unix seconds
 
 	searchMu sync.Mutex
