@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -158,6 +160,7 @@ func TestConsoleFindsAndRemembers(t *testing.T) {
 		t.Errorf("the log has grown from %d to %d", before, after)
 	}
 	b.checkNoConsoleErrors()
+	b.checkOpenerLosesHandle(link)
 }
 
 // A user previews a method and calls it for a visitor, reads values whole, and edits and deletes one while
@@ -251,6 +254,18 @@ func TestConsoleCallsAndEdits(t *testing.T) {
 		t.Errorf("the prompt advises a command that it lacks: %s", text)
 	}
 	b.checkNoConsoleErrors()
+}
+
+// checkOpenerLosesHandle opens a link from another site, which works because the secret is stored. With a handle
+// on the window, that site could swap the form under the user's click, or reload it until other tabs are closed.
+func (b *browser) checkOpenerLosesHandle(link string) {
+	b.t.Helper()
+	site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "another site") }))
+	defer site.Close()
+	b.mustCall("Page.navigate", map[string]any{"url": site.URL}, nil)
+	b.awaitTrue(`document.body.innerText === "another site"`)
+	b.mustCall("Runtime.evaluate", map[string]any{"expression": fmt.Sprintf(`window.opened = open(%q); 0`, link), "userGesture": true}, nil)
+	b.awaitTrue(`opened.closed`)
 }
 
 // lossyProxy forwards one connection to addr, but no response after a request that contains marker.

@@ -111,6 +111,7 @@ func Handler(kind Kind, a Asked, secret string) http.Handler {
 		h.Set("X-Content-Type-Options", "nosniff")
 		h.Set("Referrer-Policy", "no-referrer")
 		h.Set("Cross-Origin-Resource-Policy", "same-origin")
+		h.Set("Cross-Origin-Opener-Policy", "same-origin") // a site that opens the page can't navigate it later
 		h.Set("Cache-Control", "no-store")
 		switch origin, site := r.Header.Get("Origin"), r.Header.Get("Sec-Fetch-Site"); {
 		case !ofThisMachine(r.Host): // prevents DNS rebinding
