@@ -129,6 +129,10 @@ func (s *Search) expressions() []*recordExpr {
 	return slices.DeleteFunc([]*recordExpr{s.filter, s.sort}, func(e *recordExpr) bool { return e == nil })
 }
 
+func (s *Search) namesFields() bool {
+	return slices.ContainsFunc(s.expressions(), func(e *recordExpr) bool { return len(e.fields) > 0 })
+}
+
 // add keeps m if the record meets the criteria.
 func (s *Search) add(m Match, record []byte) {
 	s.mu.Lock()

@@ -67,8 +67,9 @@ func (s *Session) searchValue(t *task, v lua.LValue, isRange bool, chosen select
 			return true
 		})
 	} else {
+		// Only a field turns a list of pairs into records. KEY and VALUE also fit a list of points.
 		var list listing
-		list, err = s.listValue(v, chosen)
+		list, err = s.listValue(v, selection{columns: chosen.columns, star: chosen.star || search.namesFields()})
 		for _, r := range list.rows {
 			search.addRow(t.ctx, r)
 		}
