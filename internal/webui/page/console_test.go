@@ -97,11 +97,12 @@ func startShop(t *testing.T) (admin *client.Client, newUserClient func(permissio
 	}
 }
 
-// newConsole returns a Console whose timeout for reading from the cluster is long enough for a busy
-// test host.
+// newConsole returns a Console whose timeouts are long enough for a busy test host.
 func newConsole(t *testing.T, c *client.Client) *Console {
 	console := NewConsole(c)
 	console.lookTimeout = patience
+	console.idleMax = patience
+	console.Timeout = patience
 	t.Cleanup(console.Close)
 	return console
 }
