@@ -259,10 +259,10 @@ end
 ---@return [string, integer][] accounts
 function Ledger.query:list(limit, after_account)
   local out = {}
-  local account, balance, step = arguments.begin_page("ledger:list(limit, after_account)", self.accounts, limit, "after_account", after_account)
+  local account, balance = arguments.begin_page("ledger:list(limit, after_account)", self.accounts, limit, "after_account", after_account)
   while account and #out < (limit or 1000) do
     out[#out + 1] = {account, balance}
-    account, balance = step(self.accounts, account)
+    account, balance = next(self.accounts, account)
   end
   return out
 end

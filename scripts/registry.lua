@@ -334,12 +334,12 @@ end
 ---@return registry.Instance[] instances
 function Registry.query:find(service, limit, after_id)
   local out, instances = {}, self.services[service] or {}
-  local id, instance, step = arguments.begin_page("registry:find(service, limit, after_id)", instances, limit, "after_id", after_id)
+  local id, instance = arguments.begin_page("registry:find(service, limit, after_id)", instances, limit, "after_id", after_id)
   while id and #out < (limit or 1000) do
     if is_live(instance) then
       out[#out + 1] = {id = id, data = copy(instance.data), token = instance.token}
     end
-    id, instance = step(instances, id)
+    id, instance = next(instances, id)
   end
   return out
 end
@@ -385,12 +385,12 @@ end
 ---@return string[] services
 function Registry.query:names(limit, after_service)
   local out = {}
-  local service, instances, step = arguments.begin_page("registry:names(limit, after_service)", self.services, limit, "after_service", after_service)
+  local service, instances = arguments.begin_page("registry:names(limit, after_service)", self.services, limit, "after_service", after_service)
   while service and #out < (limit or 1000) do
     if any_live(instances) then
       out[#out + 1] = service
     end
-    service, instances = step(self.services, service)
+    service, instances = next(self.services, service)
   end
   return out
 end

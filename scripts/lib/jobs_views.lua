@@ -11,11 +11,14 @@ local field_of_state = {ready = "ready", reserved = "taken", delayed = "later"}
 return function(kind, delayed, keys)
   local views = {}
 
-  -- Returns a job as a queue.Letter.
+  -- Returns a job as a queue.Letter, and with any field that an edited copy of a queue has added.
   ---@param job table
   ---@return table
   function views.letter(job)
-    return {id = job.id, value = copy(job.value), tries = job.tries, priority = job.priority, key = job.unique}
+    local seen = copy(job)
+    seen.key = job.unique
+    seen.unique, seen.not_before, seen.due, seen.timer = nil, nil, nil, nil
+    return seen
   end
 
   -- Returns a job as a queue.Entry.
@@ -52,10 +55,10 @@ return function(kind, delayed, keys)
       error(method .. ': state must be "ready", "reserved" or "delayed"; dead_letters lists the others', 0)
     end
     local out, all = {}, self[field_of_state[state]] or {}
-    local place, job, step = arguments.begin_page(method, all, limit, "after_place", after_place)
+    local place, job = arguments.begin_page(method, all, limit, "after_place", after_place)
     while place and #out < (limit or page_default) do
       out[#out + 1] = entry(self, job, state, place)
-      place, job = step(all, place)
+      place, job = next(all, place)
     end
     return out
   end
@@ -66,10 +69,10 @@ return function(kind, delayed, keys)
   ---@return table[] letters
   function views.dead_letters(self, limit, after_id)
     local out = {}
-    local id, job, step = arguments.begin_page(kind .. ":dead_letters(limit, after_id)", self.dead, limit, "after_id", after_id)
+    local id, job = arguments.begin_page(kind .. ":dead_letters(limit, after_id)", self.dead, limit, "after_id", after_id)
     while id and #out < (limit or page_default) do
-      out[#out + 1] = views.letter(job)
-      id, job = step(self.dead, id)
+      out[#out + 1] = job.unique and views.letter(job) or copy(job) -- a plain letter has nothing to hide
+      id, job = next(self.dead, id)
     end
     return out
   end
