@@ -92,8 +92,8 @@ var deliberateBugs = []struct{ name, script, correctCode, buggyCode string }{
 	{"a lock's token stays the same", "lock.lua", grants + " = owner, self.last_token", grants + " = owner, 7"},
 	{"the dead stay in line", "lock.lua", "if waiter.gone > now() then", "if true then"},
 	{"two lead", "election.lua", "if office and office.leader ~= candidate then", "if false then"},
-	{"a job is not handed out again", "lib.jobs.lua", "\"last_receipt\")\n    job.due = now() + seconds\n    job.timer = after(seconds, ", "\"last_receipt\")\n    job.due = now() + seconds\n    job.timer = after(seconds * 1000, "},
-	{"a job is acknowledged by who had it before", "lib.jobs.lua", "return false\n    end\n    withdraw(self, receipt)\n    self.count", "return true\n    end\n    withdraw(self, receipt)\n    self.count"},
+	{"a job is not handed out again", "lib.jobs_moves.lua", "\"last_receipt\")\n    job.due = now() + seconds\n    job.timer = after(seconds, ", "\"last_receipt\")\n    job.due = now() + seconds\n    job.timer = after(seconds * 1000, "},
+	{"a job is acknowledged by who had it before", "lib.jobs.lua", "return false\n    end\n    withdraw(self, job, receipt)\n", "return true\n    end\n    withdraw(self, job, receipt)\n"},
 	{"a run is claimed by all", "scheduler.lua", "job.claimed = job.runs\n  if not job.spec", "if not job.spec"},
 }
 
@@ -101,7 +101,7 @@ const grants = "lock.owner, lock.token, lock.expires"
 
 func TestSpecsFindBugs(t *testing.T) {
 	for _, b := range effort.Sample(deliberateBugs, 8, 1) {
-		files := load(t, filepath.Join(library, strings.NewReplacer("lib.jobs.lua", "queue", ".lua", "").Replace(b.script)+lint.SpecEndings[0]))
+		files := load(t, filepath.Join(library, strings.NewReplacer("lib.jobs.lua", "queue", "lib.jobs_moves.lua", "queue", ".lua", "").Replace(b.script)+lint.SpecEndings[0]))
 		insertBug(t, files[0], b.script, b.correctCode, b.buggyCode)
 		if r, _ := defaultConfig(1).run(t, files); r.Passed {
 			t.Errorf("%s: the spec does not find it", b.name)
