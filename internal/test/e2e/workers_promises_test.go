@@ -4,10 +4,15 @@ package e2e
 
 import (
 	"fmt"
+	"os"
 	"os/exec"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/syncsh/syncsh/scripts"
 )
 
 // A workerPromise is a row of the table: something that docs/WORKERS.md says of every worker.
@@ -30,6 +35,9 @@ var workerStories = map[string][]workerPromise{
 		{"jobs stay reserved, up to the concurrency", jobsStayReserved},
 		{"an idle consumer waits once", consumerWaitsOnce},
 		{"a signal lets the running job finish", signalStopsBusyWorker},
+	},
+	"late timers": {
+		{"a job that was kept for a dead worker needs no alarm", jobOfDeadWorkerIsTaken},
 	},
 	"outages": {
 		{"a quick restart causes no warning", quickRestartIsQuiet},
@@ -155,6 +163,30 @@ func signalStopsBusyWorker(s *workerStaff) {
 	s.awaitExit()
 	s.awaitLua("q.count == 1 and q:peek() == 'late' and select(2, next(q.ready)).tries == 0")
 	s.forbidOutput("began late")
+}
+
+// The queue keeps the second of two jobs for a dead worker, and turns the live one away. Its alarm and the
+// worker's regular polls take an hour here, so only the first poll can find the job.
+// TestJobOfADeadWorkerNeedsNoAlarm in scripts has Go and Lua.
+func jobOfDeadWorkerIsTaken(s *workerStaff) {
+	s.workers = slices.DeleteFunc(s.workers, func(w *staffWorker) bool {
+		return w.concurrency != 1 || w.way == "go" || w.way == "lua"
+	})
+	shared := s.programs
+	s.programs = s.t.TempDir()
+	s.check(os.CopyFS(s.programs, os.DirFS(shared)))
+	rewrite(s.t, shared+"/syncsh.py", s.programs+"/syncsh.py", "by - _now(), 5, first", "by - _now(), 3600, first")
+	rewrite(s.t, shared+"/syncsh.js", s.programs+"/syncsh.js", "(false), interval: 5000", "(false), interval: 3600000")
+	queue, _ := scripts.Get("queue.lua")
+	file := filepath.Join(s.programs, queue.Name)
+	s.check(os.WriteFile(file, []byte(queue.Source), 0o600))
+	rewrite(s.t, file, file, "self.alarm = after(seconds,", "self.alarm = after(3600,",
+		"now() < claim_ends", "not idle.has(self, key)") // however slow the worker is, it is turned away once
+	s.syncsh("deploy", file, "-c", s.connect())
+
+	s.startWorkers()
+	s.lua("q:reserve_or_wait('dead') q:put('first') q:put('second')")
+	s.awaitOutput("ended second 1")
 }
 
 const outageWarning = "still waiting for the cluster"
