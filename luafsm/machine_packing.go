@@ -2,6 +2,7 @@ package luafsm
 
 import (
 	"fmt"
+	"math"
 
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/luafsm/state"
@@ -36,13 +37,20 @@ func (m *Machine) outgrown() bool {
 	if m.forked != nil { // a fork has no sizes
 		return m.forked.outgrown
 	}
-	capacity, unpacked := m.limits.capacity(), m.store.UnpackedSize()
-	fits := capacity + capacity/marginShare + overdraftBytes
-	if capacity == 0 || unpacked <= fits { // fast path: most calls need not sum the sections
+	fits, unpacked := m.limits.unpackedMax, m.store.UnpackedSize()
+	if unpacked <= fits { // fast path: most calls need not sum the sections
 		return false
 	}
 	saving := unpacked - m.store.Size()
-	return saving > fits || saving > capacity/marginShare && m.inQuota()+saving > fits
+	return saving > fits || saving > m.limits.capacity()/marginShare && m.inQuota()+saving > fits
+}
+
+// unpackedLimit returns the value for limits.unpackedMax.
+func (l *limits) unpackedLimit() int64 {
+	if l.capacity() == 0 || !l.countsSavings() {
+		return math.MaxInt64
+	}
+	return l.capacity() + l.capacity()/marginShare + overdraftBytes
 }
 
 // roomNeeded returns the least Options.Room with which the objects stay unpacked.
@@ -94,14 +102,17 @@ func (o *Options) packsDump(name string, section *state.Table) bool {
 
 // packingRoom returns the weight that the state must be packed into, or 0 if it may stay as it is.
 func (m *Machine) packingRoom() int64 {
-	room := m.limits.capacity()
-	if own := m.opts.Room; own > 0 && (room == 0 || own < room) {
-		room = own
-	}
-	if room == 0 || m.store.UnpackedSize() <= room || !m.limits.countsSavings() || !m.opts.lacksRoom(m.roomNeeded()) {
+	own, unpacked := m.opts.Room, m.store.UnpackedSize()
+	if unpacked <= m.limits.unpackedMax && (own == 0 || unpacked <= own) { // fast path
 		return 0
 	}
-	return room
+	if !m.limits.countsSavings() || !m.opts.lacksRoom(m.roomNeeded()) {
+		return 0
+	}
+	if capacity := m.limits.capacity(); own == 0 || 0 < capacity && capacity < own {
+		return capacity
+	}
+	return own
 }
 
 // pack does the packing that is due. Whatever adds or unpacks tables calls it afterwards, at a point where the

@@ -38,7 +38,7 @@ func (s *Store) Amend(section, name string, n lua.LNumber) error {
 	slots, work := s.Slots, s.Work
 	top := s.Section(section)
 	err := top.SetString(name, n)
-	s.climb(top)
+	s.recount(s.touch(top))
 	s.Slots, s.Work = slots, work
 	return err
 }

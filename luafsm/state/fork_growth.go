@@ -17,9 +17,8 @@ func (s *Store) Growth(sections []string, enough int64) int64 {
 	if s.countsSavings {
 		g.compareSavings(sections)
 	}
-	for original, own := range s.fork.made {
+	for t, own := range s.fork.made {
 		if g.bytes() > enough && !own.attached() && slices.Contains(sections, s.fork.origins[own].section) {
-			t, _ := readable(original)
 			g.subtract(t)
 		}
 	}
@@ -46,9 +45,8 @@ func (g *growth) compareSavings(sections []string) {
 			g.lostSaving -= ownSavingIn(own, f.view)
 		}
 	}
-	for original, own := range f.made {
+	for t, own := range f.made {
 		if from := f.origins[own]; from.nested && slices.Contains(sections, from.section) {
-			t, _ := readable(original)
 			g.lostSaving += ownSavingIn(t, f.base)
 		}
 		gain(own)
@@ -75,22 +73,20 @@ func (g *growth) subtract(t *Table) {
 	c.eachValue(func(k key, v lua.LValue) bool {
 		text, _ := v.(lua.LString)
 		g.unpacked -= int64(EntryBytes + len(k.s) + len(text))
-		if sub, ok := readable(v); ok {
+		if sub, ok := readable(s.fork.base, v); ok {
 			g.unpacked -= TableBytes
-			g.subtractUnreached(sub)
+			if s.tableIn(v) == nil { // otherwise it may have been moved to safety
+				g.subtractNested(sub)
+			}
 		}
 		return g.bytes() > g.enough
 	})
 }
 
-// subtractUnreached is like subtract, for a table in a deleted one. If the fork has reached it, it may have been moved to safety.
-func (g *growth) subtractUnreached(t *Table) {
-	s := g.s
-	if s.fork.made[identity(t)] != nil {
-		return
-	}
-	if s.countsSavings {
-		g.lostSaving += ownSavingIn(t, s.fork.base)
+// subtractNested is like subtract, and includes the table's own saving.
+func (g *growth) subtractNested(t *Table) {
+	if g.s.countsSavings {
+		g.lostSaving += ownSavingIn(t, g.s.fork.base)
 	}
 	g.subtract(t)
 }

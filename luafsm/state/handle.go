@@ -39,12 +39,16 @@ func newReaderHandle(p *packed) *Table {
 	return &both.handle
 }
 
-// readable is like TableOf, for a stored value. It returns a reader's handle for a packed table.
-func readable(v lua.LValue) (*Table, bool) {
-	if p, ok := v.(*packed); ok {
-		return newReaderHandle(p), true
+// readable is like TableOf, for a stored value. It returns a table that view can read in place of a packed one.
+func readable(view *Version, v lua.LValue) (*Table, bool) {
+	p, isPacked := v.(*packed)
+	switch {
+	case !isPacked:
+		return TableOf(v)
+	case view != nil && view.fork != nil && view.fork.opened[p] != nil:
+		return view.fork.opened[p], true
 	}
-	return TableOf(v)
+	return newReaderHandle(p), true
 }
 
 // identity returns a value that is equal for all the readers' handles of a table, and otherwise v.
@@ -83,24 +87,19 @@ func (hs *handles) close() {
 // out prepares v, the value at t[k], to be returned to a caller that reads through view. It may replace a table
 // with a handle, or with a fork's counterpart.
 func (t *Table) out(view *Version, k key, v lua.LValue) lua.LValue {
-	if isNumberOrString(v) {
+	p, isPacked := v.(*packed)
+	if !isPacked && !t.is(forked) && !t.limitsReads(view) {
 		return v
 	}
-	return t.outOther(view, k, v)
-}
-
-func (t *Table) outOther(view *Version, k key, v lua.LValue) lua.LValue {
 	s := t.Store()
-	p, isPacked := v.(*packed)
 	switch {
 	case t.is(forked):
 		v = s.counterpart(t, k, v)
 	case isPacked && view == nil && s.handles.open:
 		v = t.handle(k, p)
 	case isPacked:
-		return newReaderHandle(p)
-	case view != nil:
-		return v
+		sub, _ := readable(view, p)
+		return sub
 	}
 	if sub, ok := TableOf(v); ok && s.Reach != nil {
 		s.noteRead(sub)
@@ -115,7 +114,7 @@ func (t *Table) takenOut(k key, v lua.LValue) lua.LValue {
 		h.complete()
 		v = h
 	}
-	return t.outOther(nil, k, v)
+	return t.out(nil, k, v)
 }
 
 // handle returns the writer's handle for p, which is at t[k].
@@ -125,7 +124,7 @@ func (t *Table) handle(k key, p *packed) *Table {
 		return h
 	}
 	h := &Table{id: s.newID(), use: unlinked}
-	h.open(p, new(content), s.sharedExtra(0, heights{})) // a separate allocation, so that unpacking frees p
+	h.open(p, newContent(s.epoch, nil, 0), s.sharedExtra(0, heights{})) // a separate allocation, so that unpacking frees p
 	h.h.parent = t
 	h.setPlace(placeOf(k))
 	if s.handles.unlinked == nil {
@@ -198,7 +197,6 @@ func (s *Store) restorePlaces(shift *entry) {
 // unpack replaces t's packed content with a writable one. Its nested tables stay packed.
 func (t *Table) unpack(old *content) *content {
 	s, p := t.Store(), old.packedTable()
-	seen := t.use&unlinked == 0 // a version may have the handle
 	t.link()
 	var keyRoom [smallEntriesMax]key
 	var valRoom [smallEntriesMax]word
@@ -215,7 +213,7 @@ func (t *Table) unpack(old *content) *content {
 		return true
 	})
 	c := s.contentOf(keys, vals)
-	if seen {
+	if old.epoch() <= s.live { // it was linked earlier, and a version may see it
 		s.retain(old.epoch(), len(p.bytes()))
 		c.prev.Store(old)
 		s.prune(c)

@@ -43,13 +43,12 @@ func (rs *restorer) packedValue(t *Table, at place, depth int) lua.LValue {
 	}
 	p := packedAt(from.out)
 	sum, kids := p.measure()
-	saving := sum.sizes().ownSaving()
-	if saving == 0 {
+	if !sum.sizes().areFew() {
 		return nil
 	}
 	rs.d = from.d
 	rs.kids[depth].count(kids.top()+1, 1)
-	t.h.add(sum.asEntry(at, p.form(), saving))
+	t.h.add(sum.asEntry(at, p.form()))
 	return p.clone()
 }
 

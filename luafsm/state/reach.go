@@ -72,7 +72,7 @@ func (t *Table) limitsReads(view *Version) bool { return view == nil && t.Store(
 
 // countEntries returns the number of tables and entries in a stored value, up to most.
 func countEntries(v lua.LValue, view *Version, most int) int {
-	t, isTable := readable(v)
+	t, isTable := readable(view, v)
 	if !isTable {
 		return 0
 	}
