@@ -22,7 +22,7 @@ jobs:
           - suite
           - alerts
           - unattended, helpers, appservers, gateway
-          - distcheck
+          - distcheck, packed
           - upgrade
           - memory
     runs-on: ubuntu-24.04

@@ -46,6 +46,8 @@ const (
 	rowBytes        = 100_000
 	// A full state lacks spareRows, so that the phases can set a few timers.
 	spareRows = 12
+	// A phase that fills the state with other data keeps rowsKept rows, for the loads.
+	rowsKept = 40
 )
 
 const hogScript = `local H = object "hog"
@@ -80,6 +82,14 @@ function H.replicated:add_records(batch)
     records[tostring(i * 7919 % 10007)] = record
   end
   self.notes[batch] = records
+end
+function H.replicated:add_packed(batch)
+  local records = {}
+  for i = 1, 2000 do records[tostring(i * 7919 % 10007)] = {a = ("p"):rep(26)} end
+  self.notes[batch] = records
+end
+function H.replicated:update_packed(batch)
+  for _, record in pairs(self.notes[batch]) do record.a = ("%26d"):format(index()) end
 end
 function H.replicated:inc() self.count = self.count + 1 return self.count end
 function H.replicated:ignore() end
@@ -228,7 +238,7 @@ var holderLoads = map[string]func(s *memoryStress, bytes int64){
 
 // TestMemory starts three nodes with 512 MiB each and fills their state quota. It then overloads
 // each part of their memory budget (each "holder") on its own, fragments their heaps, and finally
-// overloads all parts together, with long strings in the state and again with its costliest records.
+// overloads all parts together, with long strings in the state and again with its costliest tables, unpacked and packed.
 // No node may die, and no acknowledged call may be lost.
 func TestMemory(t *testing.T) {
 	if *memoryPhases == "" {
@@ -247,9 +257,10 @@ func TestMemory(t *testing.T) {
 			skipped = append(skipped, name)
 		}
 	}
-	// These two have a node of their own, and run before the cluster starts.
+	// These three have a node of their own, and run before the cluster starts.
 	add("all_failed", func() { runTimerPhase(t, (*timerStress).withFailedTimers) })
 	add("all_pending", func() { runTimerPhase(t, (*timerStress).withPendingTimers) })
+	add("packed_commands", func() { runPackedPhase(t) })
 	phase := func(name string, run func()) {
 		add(name, func() {
 			if s == nil {
@@ -286,13 +297,12 @@ func TestMemory(t *testing.T) {
 	})
 	phase("together", func() { s.overloadAll(slowFactor) })
 	phase("records", func() {
-		s.setQuota(memoryCap / 4 * 17 / 16) // lost discounts can take the state this far beyond the default
 		s.fillWithRecords()
 		s.overloadAll(missedLogFactor) // collections of such a heap are slow, so send no more than it takes
 		s.callWithRoom("drop_notes")
-		s.setQuota(0)
 		s.fillWithRows()
 	})
+	phase("packed_tables", func() { s.overloadPacked() })
 	phase("restart", func() {
 		for _, p := range s.nodes {
 			p.Kill()
@@ -453,27 +463,22 @@ func (s *memoryStress) callWithRoom(method string, args ...any) {
 	})
 }
 
-// setQuota sets the quota, or returns to the default for 0.
-func (s *memoryStress) setQuota(bytes float64) {
-	if err := s.cl.SetSetting(s.ctx, "state_bytes", bytes); err != nil {
-		s.t.Fatal(err)
+// fillWithRecords replaces nearly all rows with the data that takes the most memory for its unpacked size: small
+// records whose field names all differ. It adds as many as stay unpacked, which is a sixteenth more than
+// the quota. That must cause no hold.
+func (s *memoryStress) fillWithRecords() {
+	const batchBytes = 1000 * (64 + 4 + 128 + 6*44 + 64) // unpacked
+	s.callWithRoom("remove", s.countRows()-rowsKept)
+	room := memoryCap/4*17/16 - rowsKept*rowBytes - smallTablesBytes()
+	for batch := range room / batchBytes {
+		if _, err := s.cl.Call(s.ctx, "hog", "add_records", batch+1); err != nil {
+			s.t.Fatal(err)
+		}
 	}
 }
 
-// fillWithRecords replaces nearly all rows with the data that takes the most memory for its size:
-// small records whose field names all differ. The quota must admit them without a hold.
-func (s *memoryStress) fillWithRecords() {
-	const rowsKept = 40 // for the loads
-	s.callWithRoom("remove", s.countRows()-rowsKept-spareRows)
-	var err error
-	for batch := 1; err == nil; batch++ {
-		_, err = s.cl.Call(s.ctx, "hog", "add_records", batch)
-	}
-	if !strings.Contains(err.Error(), "state_bytes") {
-		s.t.Fatalf("got %v, want a full quota", err)
-	}
-	s.callWithRoom("remove", spareRows)
-}
+// smallTablesBytes returns the unpacked size of the tables that the state has in every phase.
+func smallTablesBytes() int64 { return memoryCap / 4 * *memoryTables / 100 }
 
 // fillWithRows fills the state almost up to its quota.
 func (s *memoryStress) fillWithRows() {
@@ -509,7 +514,7 @@ func newMemoryStress(t *testing.T) *memoryStress {
 		t.Fatal(err)
 	}
 	s.runPhase("fill", func() {
-		s.makeCalls(2, memoryCap/4**memoryTables/100/448_000, "add_small")
+		s.makeCalls(2, smallTablesBytes()/448_000, "add_small")
 		s.fillWithRows()
 	})
 	for _, h := range s.awaitHealthy(3).Nodes[0].Memory {

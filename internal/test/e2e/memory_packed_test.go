@@ -1,0 +1,203 @@
+//go:build linux
+
+package e2e
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/wire/wiretest"
+)
+
+// fillWithPackedTables replaces nearly all rows with the packed tables that take the most memory for their size.
+// The quota must admit them without a hold. It returns the number of their batches.
+func (s *memoryStress) fillWithPackedTables() (batches int64) {
+	s.callWithRoom("remove", s.countRows()-rowsKept-spareRows)
+	for {
+		_, err := s.cl.Call(s.ctx, "hog", "add_packed", batches+1)
+		if err != nil && !strings.Contains(err.Error(), "state_bytes") {
+			s.t.Fatalf("got %v, want a full quota", err)
+		}
+		if err != nil {
+			s.callWithRoom("remove", spareRows)
+			return batches
+		}
+		batches++
+	}
+}
+
+// overloadPacked overloads all holders of a cluster whose quota is full of packed tables, while those are updated.
+func (s *memoryStress) overloadPacked() {
+	batches := s.fillWithPackedTables()
+	ctx, stop := context.WithCancel(s.ctx)
+	var updates sync.WaitGroup
+	updates.Go(func() {
+		for i := int64(0); ctx.Err() == nil; i++ {
+			s.cl.Call(ctx, "hog", "update_packed", i%batches+1)
+			time.Sleep(50 * time.Millisecond)
+		}
+	})
+	s.overloadAll(missedLogFactor)
+	stop()
+	updates.Wait()
+	s.callWithRoom("drop_notes")
+	s.fillWithRows()
+}
+
+// packedMemoryCap is the memory of the node in the phase for the commands that read a packed state.
+const packedMemoryCap = 256 << 20
+
+// A packedStress runs the commands that read or restore a whole packed state, each with the memory of its node.
+type packedStress struct {
+	*memoryStress
+	rows, credits int
+}
+
+// runPackedPhase fills a node of its own with records, far beyond what its memory would hold unpacked.
+func runPackedPhase(t *testing.T) {
+	s := &packedStress{memoryStress: &memoryStress{cluster: &cluster{t: t, dir: t.TempDir()}}}
+	s.ctx, s.cancel = context.WithCancelCause(t.Context())
+	defer s.cancel(nil)
+	s.cli = s.limitedBinary(packedMemoryCap)
+	node := s.add(wiretest.Addrs(t, 1)[0], "--expect", "1", "--history", "1GB")
+	node.Binary = s.cli
+	s.env = []string{"SYNCSH_CONNECT=" + node.addr, "SYNCSH_TIMEOUT=" + patience.String()}
+	s.supervise(node)
+	node.start(t)
+	defer node.Kill()
+	s.awaitQuota(packedMemoryCap / 4)
+	s.cl = s.dial(s.ctx)
+	defer s.cl.Close()
+	script := filepath.Join(s.dir, "accounts.lua")
+	if err := os.WriteFile(script, []byte(accounts), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s.syncsh("deploy", script)
+
+	s.fillTo(60)
+	if lines, complaint := s.exportDuringUpdates(100_000); lines != s.rows {
+		t.Errorf("at 60 %% of the quota, the export has %d of %d rows: %s", lines, s.rows, complaint)
+	}
+	s.fillTo(100)
+	if lines, complaint := s.exportDuringUpdates(100_000); lines == s.rows || !strings.Contains(complaint, "then 'syncsh restore' on a spare node") {
+		t.Errorf("at a full quota, the export has %d of %d rows: %s", lines, s.rows, complaint)
+	}
+	backup := filepath.Join(s.dir, "full.snap")
+	s.whileUpdating(func() {
+		s.syncsh("snapshot")
+		s.syncsh("backup", backup)
+	})
+	s.exportFromCopy(backup)
+	s.readHistory(node, script)
+
+	s.syncsh("exec", "accounts.rows = {}")
+	s.syncsh("settings", "state_bytes", fmt.Sprint(packedMemoryCap/4+1<<20)) // for the load's own bookkeeping
+	s.syncsh("load", backup, "accounts", "--replace")
+	node.Kill()
+	node.start(t)
+	if got := s.syncsh("call", "accounts", "size"); got != fmt.Sprint(s.rows) {
+		t.Errorf("after a load and a restart, there are %s of %d rows", got, s.rows)
+	}
+}
+
+// fillTo adds records until they take the given percentage of the quota, or the quota refuses more.
+func (s *packedStress) fillTo(percent int64) {
+	const batch = 2500
+	for percent == 100 || s.awaitHealthy(1).State.Bytes < packedMemoryCap/4*percent/100 {
+		_, err := s.cl.Call(s.ctx, "accounts", "add", s.rows+1, s.rows+batch)
+		if client.CodeOf(err) == client.CodeBudget && percent == 100 {
+			return
+		}
+		if err != nil {
+			s.t.Fatal(err)
+		}
+		s.rows += batch
+	}
+}
+
+// credit updates a thousand scattered records.
+func (s *packedStress) credit() {
+	if _, err := s.cl.Call(s.ctx, "accounts", "credit", s.credits+1, s.credits+1000, s.rows); err != nil {
+		s.t.Error(err)
+	}
+	s.credits += 1000
+}
+
+func (s *packedStress) whileUpdating(do func()) {
+	ctx, stop := context.WithCancel(s.ctx)
+	var updates sync.WaitGroup
+	defer updates.Wait()
+	defer stop()
+	updates.Go(func() {
+		for ctx.Err() == nil {
+			s.credit()
+		}
+	})
+	do()
+}
+
+// exportDuringUpdates makes an export wait for its reader during the updates. It returns its lines and its error output.
+func (s *packedStress) exportDuringUpdates(updates int) (lines int, complaint string) {
+	export := s.command("export", "accounts.rows")
+	var stderr bytes.Buffer
+	export.Stderr = &stderr
+	stdout, err := export.StdoutPipe()
+	if err == nil {
+		err = export.Start()
+	}
+	out := bufio.NewReader(stdout)
+	if err == nil {
+		_, err = out.Peek(1)
+	}
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	for range updates / 1000 {
+		s.credit()
+	}
+	all, _ := io.ReadAll(out)
+	export.Wait()
+	return bytes.Count(all, []byte("\n")), stderr.String()
+}
+
+// exportFromCopy follows the advice of a failed export.
+func (s *packedStress) exportFromCopy(backup string) {
+	spare := &cluster{t: s.t, dir: s.t.TempDir(), cli: s.cli}
+	node := spare.add(wiretest.Addrs(s.t, 1)[0])
+	node.Binary = s.cli
+	spare.syncsh("restore", backup, "--data", node.data, "--name", node.Name, "--addr", node.addr)
+	node.start(s.t)
+	defer node.Kill()
+	spare.awaitHealthy(1)
+	if lines := strings.Count(spare.syncsh("export", "accounts.rows", "-c", node.addr), "\n") + 1; lines != s.rows {
+		s.t.Errorf("the export of the copy has %d of %d rows", lines, s.rows)
+	}
+}
+
+// readHistory runs the commands that replay a node's log.
+func (s *packedStress) readHistory(node *process, script string) {
+	s.syncsh("snapshot")
+	mistake := s.syncsh("exec", "accounts.rows.acct7.owner = 'nobody' return index()")
+	s.credit()
+	if got := s.syncsh("at", mistake, "accounts.rows.acct7.owner", "--data", node.data); !strings.Contains(got, "nobody") {
+		s.t.Errorf("at printed %s", got)
+	}
+	if got := s.syncsh("blame", "accounts.rows.acct7.owner", "-n", "1", "--data", node.data); !strings.HasPrefix(got, mistake) {
+		s.t.Errorf("blame printed %s, want the index %s", got, mistake)
+	}
+	s.syncsh("rehearse", script, "--from", mistake, "--data", node.data)
+	s.syncsh("undo", mistake, "--yes", "--data", node.data)
+	if got := s.syncsh("eval", "accounts.rows.acct7.owner"); !strings.Contains(got, "user7") {
+		s.t.Errorf("after the undo, the owner is %s", got)
+	}
+}
