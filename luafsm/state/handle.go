@@ -64,15 +64,19 @@ func Same(a, b lua.LValue) bool { return identity(a) == identity(b) }
 
 // handles are the writer's handles in the open transaction.
 type handles struct {
-	open     bool               // the writer gets handles of its own
-	unlinked map[*packed]*Table // nil if there has been none
-	inside   []*Table           // linked handles that may point into their parent's packed bytes
+	open     bool // the writer gets handles of its own
+	made     int  // the number of handles in the transaction
+	unlinked map[*packed]*Table
+	inside   []*Table // linked handles that may point into their parent's packed bytes
 }
+
+// handlesKeptMax is the number of handles up to which their map is reused.
+const handlesKeptMax = 8
 
 // close ends a transaction.
 func (hs *handles) close() {
 	hs.open = false
-	if hs.unlinked == nil {
+	if hs.made == 0 {
 		return
 	}
 	for _, t := range hs.inside {
@@ -81,7 +85,11 @@ func (hs *handles) close() {
 		}
 	}
 	hs.inside = dropAll(hs.inside)
-	hs.unlinked = nil
+	if hs.made > handlesKeptMax { // clearing a map takes as long as its largest size did
+		hs.unlinked = nil
+	}
+	clear(hs.unlinked)
+	hs.made = 0
 }
 
 // out prepares v, the value at t[k], to be returned to a caller that reads through view. It may replace a table
@@ -131,6 +139,7 @@ func (t *Table) handle(k key, p *packed) *Table {
 		s.handles.unlinked = map[*packed]*Table{}
 	}
 	s.handles.unlinked[p] = h
+	s.handles.made++
 	return h
 }
 
