@@ -96,7 +96,7 @@
 // slow method a lane of its own. Plain HTTP sends one call per request and never retries, and Python uses asyncio.
 //
 // A row whose load turns out to be more than 15 % off is repeated. After four attempts it is no result, and
-// the run fails.
+// the run fails. At any load, the run also fails if a refused call ran, or an acknowledged one didn't.
 //
 // The generator shares the node's cores. If it can't keep its schedule, make the method slower with
 // FLAGS='-loops 2000000'.
