@@ -64,38 +64,36 @@ nothing and exits with 1. Naming the index of a blocking call undoes that call t
   would fail, or set a timer that was never set  block
   is an exec that changed a damaged value        block
 
-A cancelled timer also blocks if its time has since passed, or if it had failed or
-was waiting for its method. Unconditional writes such as kv:set run again, unless
-they repeat the mistake. Those are set and pop of kv and dict, put of kv, and add,
-best, remove and set of leaderboard.
+A timer that the mistake cancelled also blocks if its time has since passed, or if it
+had failed or was waiting for its method.
 
-A call repeats the mistake if it has the sender and arguments of an undone call.
---rerun METHOD lets such calls take effect, and --skip METHOD leaves them without
-effect. An undo of a single call leaves out its duplicates, and lists their indexes.
-Rows that repeat those of an undone import run again if their results stay the same.
---rerun METHOD also accepts calls that would write elsewhere, so ids and positions may
-change. With both flags, duplicates are skipped and the other calls run again. For
-chunks, METHOD is 'exec'.
+A call repeats the mistake if it has the sender and arguments of an undone call. An
+undo of a single call leaves such duplicates out, and lists their indexes. Rows that
+repeat those of an undone import run again if their results stay the same.
 
---rerun METHOD never reaches any other call that failed or was declined. --rerun INDEX
-lets one such call take effect, such as a payment that was told "already paid", and
---json lists them all. Every undo that replays this one must repeat that flag. To
-take the call back again, name its index in place of the flag.
+Unconditional writes run again, unless they repeat the mistake. Those are set and pop
+of kv and dict, put of kv, and add, best, remove and set of leaderboard.
 
-Built-in queues, locks, leases and ledgers are never rewritten. Use their methods to
-correct what the mistake did to one, also through later calls, such as a job with a
-wrong price. Only then undo the rest with --keep. If --keep covers all of the damage,
-the command exits with 1.
+--rerun METHOD applies to duplicates, and where the table names it; for chunks, METHOD
+is 'exec'. For any other call that failed or was declined, pass --rerun INDEX. Every
+later undo that replays this one must repeat that flag. To take the call back again,
+name its index in place of the flag.
+
+Built-in queues, locks, leases and ledgers are never rewritten. Correct them with their
+own methods, including what later calls put there. Only then undo the rest with --keep.
+If --keep covers all of the damage, the command exits with 1.
 
 It can't undo a drop, or anything from before a stepwise migration or a load of any
 object. Then only 'syncsh load --at' can put objects back, and it discards all later
 calls to them.
 
 Run it on the host of a node that keeps history. It requires the deploy permission.
-Repeating it is safe, even after an unknown outcome. It needs free memory for one to
-two copies of the state and about three of the repair, and refuses if that would
-endanger a node on the same host. The repair must fit the quota and the budget of one
-'syncsh exec'; the error names the setting to raise. docs/UNDO.md is the guide.`,
+Repeating it is safe, even after an unknown outcome. It needs free memory of up to
+twice the state's size, plus three times the size of the values that it repairs, and
+refuses if that would endanger a node on the same host. The repair must fit the quota
+and the budget of one 'syncsh exec'; the error names the setting to raise.
+
+docs/UNDO.md is the guide, with examples of these verdicts.`,
 		Example: `  syncsh undo 1207 --data data/n1 --dry-run
   syncsh undo 1207 1215 --data data/n1 --yes
   syncsh undo 3000..4800 --by billing --method bank:charge --data data/n1
