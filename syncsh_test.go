@@ -101,7 +101,8 @@ func TestThreeNodes(t *testing.T) {
 			t.Fatal(err)
 		}
 		body, _ := io.ReadAll(res.Body)
-		if res.Body.Close(); !strings.Contains(string(body), text) {
+		res.Body.Close()
+		if !strings.Contains(string(body), text) {
 			t.Errorf("%s: %s", path, body)
 		}
 	}

@@ -104,7 +104,8 @@ func TestLanesReuseSessions(t *testing.T) {
 	for i := range 3 {
 		ended := startCall(c.Lane(fmt.Sprint("one at a time ", i)), 0, 0)
 		h := receive(t, held)
-		if h.respond(t, okResult); receive(t, ended) != nil || h.session != 1 {
+		h.respond(t, okResult)
+		if receive(t, ended) != nil || h.session != 1 {
 			t.Fatalf("call %d used session %d", i, h.session)
 		}
 	}
@@ -119,7 +120,8 @@ func TestLanesReuseSessions(t *testing.T) {
 			sessionOf[i] = h.session
 		}
 	}
-	if c.Close(); len(c.bindings) > 0 {
+	c.Close()
+	if len(c.bindings) > 0 {
 		t.Errorf("%d names are still bound", len(c.bindings))
 	}
 }

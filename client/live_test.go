@@ -78,7 +78,8 @@ func (n *liveNode) handle(c *wiretest.Conn, r wire.Request, b []byte) []byte {
 	default:
 		n.counts.starts++
 		w := liveWatch{c, r.ID}
-		if n.watches[w] = spec; spec.Method == "" {
+		n.watches[w] = spec
+		if spec.Method == "" {
 			page, _ := EncodeArgs(n.value)
 			ok(page)
 		} else {
@@ -318,7 +319,8 @@ func TestOneUserDoesNotTakeAllWatchRequests(t *testing.T) {
 	defer cancel()
 	open := func(user string) {
 		opening.Go(func() {
-			if _, err := c.As(user).Live(ctx, LiveOptions{Object: "o", Method: "search"}); ctx.Err() == nil {
+			_, err := c.As(user).Live(ctx, LiveOptions{Object: "o", Method: "search"})
+			if ctx.Err() == nil {
 				t.Errorf("a live query without a result has returned %v", err)
 			}
 		})

@@ -138,7 +138,8 @@ func blocksSuccession(s *Status, removed, promoted string) string {
 		if n.ID == removed || n.ID != promoted && !slices.Contains([]string{"leader", "follower", "candidate"}, n.Role) {
 			continue
 		}
-		if voters++; n.Alive {
+		voters++
+		if n.Alive {
 			running = append(running, api.Voter{ID: n.ID, Name: n.Name, Disconnected: n.Disconnected})
 		}
 	}

@@ -22,7 +22,8 @@ func readPages(page []byte, next func() ([]byte, error), depth int) (any, error)
 		if p.Scalar != nil {
 			return decodeValue(p.Scalar, depth)
 		}
-		if size := min(p.Size, presizeMax); table == nil {
+		size := min(p.Size, presizeMax)
+		if table == nil {
 			switch {
 			case p.Array:
 				table = make([]any, 0, size)
@@ -78,7 +79,8 @@ func isString(encoded []byte) bool {
 
 func decodeValue(encoded []byte, depth int) (any, error) {
 	r := codec.NewReader(encoded)
-	if v := readValue(&r, depth); r.Err() == nil {
+	v := readValue(&r, depth)
+	if r.Err() == nil {
 		return v, nil
 	}
 	return nil, unreadable(r.Err())

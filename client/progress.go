@@ -51,7 +51,8 @@ func (w *watch) progress(frame []byte) error {
 		w.elapsed = elapsed
 	}
 	w.current, w.checked = now.Add(-age), now // derived from now, so that its two clock readings don't drift apart
-	if w.seen = max(w.seen, p.Index); w.o.Topic != "" {
+	w.seen = max(w.seen, p.Index)
+	if w.o.Topic != "" {
 		w.spec.After = max(w.spec.After, p.Seq)
 	}
 	if w.o.OnProgress != nil {
@@ -109,7 +110,8 @@ func (w *watch) serveSync(f feed) (stop func()) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.feed = f; s.index > w.seen {
+	s.feed = f
+	if s.index > w.seen {
 		f.sync(s.index, s.together)
 	}
 	return func() {

@@ -204,7 +204,8 @@ func (m *fakeStateMachine) startFaultyPair(t *testing.T, fault func(*wiretest.Co
 	var faulty atomic.Int32
 	for id := int32(1); id <= 2; id++ {
 		addrs = append(addrs, m.startNode(t, func(c *wiretest.Conn, _ wire.Request, result []byte) []byte {
-			if faulty.CompareAndSwap(0, id); faulty.Load() == id {
+			faulty.CompareAndSwap(0, id)
+			if faulty.Load() == id {
 				return fault(c)
 			}
 			return result

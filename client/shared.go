@@ -211,7 +211,9 @@ func (k *sharedConn) sendSync() {
 	if f := k.syncFor; f != nil && k.syncID == 0 {
 		spec := f.spec
 		spec.Sync = k.syncWanted
-		k.syncID, k.synced, k.syncFor = k.send(f.req, spec), k.syncWanted, nil
+		k.syncID = k.send(f.req, spec)
+		k.synced = k.syncWanted
+		k.syncFor = nil
 	}
 }
 
@@ -298,7 +300,8 @@ func (k *sharedConn) responded(frame []byte) error {
 	case err != nil:
 		return err
 	case id == k.syncID:
-		if k.syncID = 0; res.Code != CodeOK {
+		k.syncID = 0
+		if res.Code != CodeOK {
 			k.synced = 0 // the next heartbeat serves those who are waiting
 		}
 		k.sendSync()

@@ -93,7 +93,8 @@ func withEntry(table, key, value any) any {
 		}
 	case map[string]any:
 		if name, ok := key.(string); ok {
-			if t[name] = value; value == nil {
+			t[name] = value
+			if value == nil {
 				delete(t, name)
 			}
 			return t
@@ -103,7 +104,8 @@ func withEntry(table, key, value any) any {
 	if !ok {
 		t = entriesOf(table)
 	}
-	if t[key] = value; value == nil {
+	t[key] = value
+	if value == nil {
 		delete(t, key)
 	}
 	return simplest(t)

@@ -62,7 +62,8 @@ func TestTree(t *testing.T) {
 			for inner, ok := table[path[0]].(referenceTable); ok && r.IntN(4) > 0; inner, ok = table[path[len(path)-1]].(referenceTable) {
 				table, path = inner, append(path, keys[r.IntN(len(keys))])
 			}
-			switch k := path[len(path)-1]; r.IntN(3) {
+			k := path[len(path)-1]
+			switch r.IntN(3) {
 			case 0:
 				delete(table, k)
 				got.set(path, nil)

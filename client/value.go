@@ -223,7 +223,8 @@ func readArray(r *codec.Reader, depth int) []any {
 	n := r.Len()
 	out := make([]any, 0, min(n, 64))
 	for range n {
-		if out = append(out, readValue(r, depth+1)); r.Err() != nil {
+		out = append(out, readValue(r, depth+1))
+		if r.Err() != nil {
 			return nil
 		}
 	}

@@ -46,7 +46,8 @@ func (w *waiter) until(ctx context.Context, attempt func() (bool, error)) error 
 			w.c.warned.noteFailure(err, began)
 			pause = jitter(retryMax)
 		}
-		if w.connected = true; wake == nil {
+		w.connected = true
+		if wake == nil {
 			wake = make(chan struct{}, 1)
 			go w.follow(ctx, wake)
 		}

@@ -44,7 +44,8 @@ func TestBurstWaitsInTheClient(t *testing.T) {
 		if i >= fit {
 			sent = append(sent, receive(t, held))
 		}
-		if sent[i].respond(t, okResult); receive(t, ended[i]) != nil || sent[i].serial != uint64(i+1) {
+		sent[i].respond(t, okResult)
+		if receive(t, ended[i]) != nil || sent[i].serial != uint64(i+1) {
 			t.Fatalf("call %d was sent as number %d, or failed", i+1, sent[i].serial)
 		}
 	}
@@ -146,7 +147,8 @@ func TestLateCallIsNotSent(t *testing.T) {
 	first.respond(t, okResult)
 	wantCode(t, receive(t, late), CodeOverloaded, "nothing happened")
 	wantCode(t, receive(t, retry), CodeOverloaded, "nothing happened")
-	if receive(t, held).respond(t, okResult); receive(t, timely) != nil {
+	receive(t, held).respond(t, okResult)
+	if receive(t, timely) != nil {
 		t.Error("the other call failed")
 	}
 }

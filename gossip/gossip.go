@@ -182,7 +182,12 @@ func (g *Gossip) settings() *memberlist.Config {
 	c.DeadNodeReclaimTime = goneReclaim
 	c.Logger = log.New(g.log, "", 0)
 	d := delegate{g}
-	c.Delegate, c.Events, c.Alive, c.Merge, c.Conflict, c.Ping = d, d, d, d, d, d
+	c.Delegate = d
+	c.Events = d
+	c.Alive = d
+	c.Merge = d
+	c.Conflict = d
+	c.Ping = d
 	return c
 }
 

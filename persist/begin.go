@@ -43,7 +43,8 @@ func (d *Dir) begin(l *log, head segmentHead, m mark) error {
 	if err == nil {
 		err = f.Sync()
 	}
-	if cerr := f.Close(); err == nil { // Windows can't rename an open file
+	cerr := f.Close()
+	if err == nil { // Windows can't rename an open file
 		err = cerr
 	}
 	if err == nil {
@@ -62,7 +63,11 @@ func (d *Dir) begin(l *log, head segmentHead, m mark) error {
 		return fmt.Errorf("wal %s@0: %w", final, err)
 	}
 	l.segments = append(l.segments, segment{number: head.number, end: m.end})
-	l.file, l.size, l.offset, l.synced, l.prev = f, size, end, end, prev
+	l.file = f
+	l.size = size
+	l.offset = end
+	l.synced = end
+	l.prev = prev
 	l.unsynced = false
 	d.setFull(nil)
 	return nil

@@ -139,7 +139,8 @@ func TestHistoryKeepsAll(t *testing.T) {
 	last, gaps := raft.Index(0), 0
 	err = p.Entries(0, func(e raft.Entry, _ bool) error {
 		if e.Index != last+1 {
-			if gaps++; last < 800 {
+			gaps++
+			if last < 800 {
 				t.Errorf("the log goes on at %d behind %d", e.Index, last)
 			}
 		}

@@ -288,7 +288,9 @@ func (r *replay) segment(i int) (cut bool, err error) {
 	if err := readFull(f, r.buf, 0); err != nil {
 		return false, err
 	}
-	r.offset, r.prev, r.synced = segmentHeadBytes, r.sums[i], segmentHeadBytes
+	r.offset = segmentHeadBytes
+	r.prev = r.sums[i]
+	r.synced = segmentHeadBytes
 	for {
 		if i+1 < len(r.heads) && r.offset == r.heads[i+1].prevEnd && r.prev == r.heads[i+1].prevSum {
 			return false, nil
@@ -311,7 +313,9 @@ func (r *replay) segment(i int) (cut bool, err error) {
 		if err := r.record(i, bytes.Clone(payload)); err != nil {
 			return false, damage(name, r.offset, "%v", err)
 		}
-		r.offset, r.prev, r.synced = next, headSum, h.synced
+		r.offset = next
+		r.prev = headSum
+		r.synced = h.synced
 	}
 }
 
@@ -421,7 +425,10 @@ func (r *replay) item(i int, it *item) error {
 	case itemTruncate:
 		return r.truncate(raft.Index(it.n))
 	case itemReset:
-		r.base, r.first, r.entries, r.reset = raft.Index(it.n), 0, nil, true
+		r.base = raft.Index(it.n)
+		r.first = 0
+		r.entries = nil
+		r.reset = true
 		r.last.end, r.last.term = r.base, 0
 		// The reset invalidates all earlier segments.
 		clear(r.ends)
@@ -459,7 +466,9 @@ func (r *replay) truncate(to raft.Index) error {
 		// The truncation reaches back into compacted segments, so a snapshot must have
 		// covered r.base. Restart the log at the truncation point: all later entries are
 		// present.
-		r.base, r.first, r.entries = to, 0, nil
+		r.base = to
+		r.first = 0
+		r.entries = nil
 	}
 	n := len(r.entries)
 	for n > 0 && r.entries[n-1].Index > to {
@@ -580,7 +589,9 @@ func (d *Dir) finishLoad(r *replay, old []uint64) error {
 		if err := f.Sync(); err != nil {
 			return err
 		}
-		l.synced, l.behind, l.unsynced = l.offset, false, false
+		l.synced = l.offset
+		l.behind = false
+		l.unsynced = false
 	}
 	// Sync the directory too, since Compact relies on the snapshot found here being
 	// durable.

@@ -112,7 +112,9 @@ func (d *Dir) Append(s raft.Save) error {
 		l.buf = appendEntry(l.buf, &s.Entries[i])
 	}
 	p := &l.pending[len(l.pending)-1]
-	p.end, p.after, p.reset = len(l.buf), after, p.reset || s.Reset != nil
+	p.end = len(l.buf)
+	p.after = after
+	p.reset = p.reset || s.Reset != nil
 	l.last = after
 	return nil
 }
@@ -338,7 +340,9 @@ func (d *Dir) rotate(l *log, bytes, size int64) error {
 	}
 	next.size = min(d.opt.SegmentBytes, max(firstSegmentBytes, size))
 	next.size = max(next.size, roundUp(segmentOverhead+bytes+sealBytes))
-	oldPlace, oldSynced, sync := l.place(end), l.synced, d.opt.Sync
+	oldPlace := l.place(end)
+	oldSynced := l.synced
+	sync := d.opt.Sync
 	if err := d.begin(l, next, l.at); err != nil {
 		if errors.Is(err, ErrNoSpace) {
 			return err
@@ -351,7 +355,8 @@ func (d *Dir) rotate(l *log, bytes, size int64) error {
 	if err == nil && sync {
 		err = old.Sync()
 	}
-	if cerr := old.Close(); err == nil {
+	cerr := old.Close()
+	if err == nil {
 		err = cerr
 	}
 	if err != nil {

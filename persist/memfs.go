@@ -386,7 +386,8 @@ func (m *MemFS) Create(path string) (File, error) {
 }
 
 func (d *memDir) change(c dirChange) {
-	if c.apply(d.names); !d.volatile {
+	c.apply(d.names)
+	if !d.volatile {
 		d.changes = append(d.changes, c)
 	}
 }

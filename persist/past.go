@@ -250,7 +250,8 @@ func (p *Past) Entries(after raft.Index, visit func(e raft.Entry, committed bool
 		if err := r.walk(i, func() error { return r.give(after, r.last.hard.Commit, visit) }); err != nil {
 			return err
 		}
-		if i++; more && !follows {
+		i++
+		if more && !follows {
 			r, i = &replay{d: p.dir}, 0 // drop the uncommitted entries, since the missing segment may have held entries that replaced them
 		}
 	}
@@ -268,7 +269,9 @@ func (r *replay) walk(i int, each func() error) error {
 
 // resume is like walk, but starts after the last record that was read.
 func (r *replay) resume(i int, each func() error) error {
-	name, size, last := segmentName(r.heads[i].number), r.heads[i].size, i == len(r.heads)-1
+	name := segmentName(r.heads[i].number)
+	size := r.heads[i].size
+	last := i == len(r.heads)-1
 	f, err := r.d.fs.Open(r.d.file(name))
 	if err != nil {
 		return err

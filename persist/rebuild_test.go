@@ -146,7 +146,8 @@ func TestRecoverStopsAnywhere(t *testing.T) {
 		id := raft.ID(0)
 		// Open must fail while a recovery is unfinished. Otherwise a node would start with an empty
 		// state.
-		if d, err := Open(dir, Options{}); unfinished {
+		d, err := Open(dir, Options{})
+		if unfinished {
 			wantErr(t, err, ErrUnfinished, "'syncsh recover --data "+dir+" --force-new-cluster'")
 		} else {
 			must(t, err)
@@ -330,7 +331,8 @@ func TestRecoverSkipsCorruptSnapshots(t *testing.T) {
 		d, err := Open(dir, Options{})
 		must(t, err)
 		_, err = d.Load()
-		if d.Close(); (err == nil) != hasOlderSnapshot {
+		d.Close()
+		if (err == nil) != hasOlderSnapshot {
 			t.Fatalf("a node's start, with an older snapshot %v: %v", hasOlderSnapshot, err)
 		}
 	}

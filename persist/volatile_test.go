@@ -24,7 +24,8 @@ func TestVolatileFilesBehaveLikeOthers(t *testing.T) {
 		var errs [2]error
 		var sizes [2]int64
 		for i, f := range files {
-			switch p := bytes.Repeat([]byte{byte(step)}, n); op {
+			p := bytes.Repeat([]byte{byte(step)}, n)
+			switch op {
 			case 0:
 				_, errs[i] = f.WriteAt(p, off)
 			case 1:

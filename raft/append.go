@@ -60,7 +60,9 @@ func (r *Raft) replicate() {
 			r.sendTo(p)
 		}
 	}
-	r.heartbeatDue, r.newsDue, r.dirty = false, false, false
+	r.heartbeatDue = false
+	r.newsDue = false
+	r.dirty = false
 }
 
 func (r *Raft) sendTo(p *progress) {
@@ -205,7 +207,9 @@ func (r *Raft) handleAppend(m *Message) {
 		r.ack(m, end)
 		return
 	}
-	prev, prevTerm, entries := m.LogIndex, m.LogTerm, m.Entries
+	prev := m.LogIndex
+	prevTerm := m.LogTerm
+	entries := m.Entries
 	if prev <= r.commit {
 		// Every leader's log contains the committed entries, so the append must have an
 		// entry that ends at r.commit with the same term. All earlier entries then match.
@@ -268,7 +272,9 @@ func (r *Raft) truncate(to Index) {
 	r.undoConfigs(to)
 	r.unsave(to)
 	if to < r.savedTo {
-		r.cut, r.cutTo, r.savedTo = true, to, to
+		r.cut = true
+		r.cutTo = to
+		r.savedTo = to
 	}
 }
 

@@ -262,10 +262,14 @@ func (r *Raft) voteStored() {
 // becomeLeader makes this member the leader and appends a no-op entry. Until that entry is
 // committed, the leader cannot commit entries of earlier terms or serve reads (§6.4).
 func (r *Raft) becomeLeader() {
-	r.state, r.leader, r.changed = Leader, r.id, true
+	r.state = Leader
+	r.leader = r.id
+	r.changed = true
 	r.votes = r.votes[:0]
 	r.round = 1
-	r.sinceHeartbeat, r.transferee, r.timeoutNowSent = 0, 0, false
+	r.sinceHeartbeat = 0
+	r.transferee = 0
+	r.timeoutNowSent = false
 	r.heartbeatDue = true
 	r.uncommitted = r.log.bytesAfter(r.commit, ^uint64(0)>>1)
 	r.progress = nil
@@ -351,7 +355,9 @@ func (r *Raft) Transfer(to ID) error {
 	if r.transferee == p.id {
 		return nil
 	}
-	r.transferee, r.transferTicks, r.changed = p.id, 0, true
+	r.transferee = p.id
+	r.transferTicks = 0
+	r.changed = true
 	r.transferIfReady(p)
 	return nil
 }

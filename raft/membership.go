@@ -265,7 +265,8 @@ func lenUpTo(r *codec.Reader, most int) int {
 
 func readIDs(r *codec.Reader) (ids []ID) {
 	for range lenUpTo(r, removedMax) {
-		if ids = append(ids, ID(r.UintIn("id", 1, math.MaxUint64))); r.Err() != nil {
+		ids = append(ids, ID(r.UintIn("id", 1, math.MaxUint64)))
+		if r.Err() != nil {
 			return nil
 		}
 	}

@@ -92,7 +92,9 @@ func (p *progress) transferring() bool {
 }
 
 func (p *progress) becomeProbe(next Index) {
-	p.state, p.next, p.probeSent = probing, next, false
+	p.state = probing
+	p.next = next
+	p.probeSent = false
 	p.clearInflight()
 }
 
@@ -107,7 +109,9 @@ func (p *progress) becomeSnapshot(meta SnapshotMeta) {
 }
 
 func (p *progress) clearInflight() {
-	p.inflight, p.inflightBytes, p.stalledTicks = p.inflight[:0], 0, 0
+	p.inflight = p.inflight[:0]
+	p.inflightBytes = 0
+	p.stalledTicks = 0
 }
 
 func (p *progress) windowFull(c *Config) bool {

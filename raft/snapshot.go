@@ -145,7 +145,10 @@ func (r *Raft) rewindTransfer(p *progress) {
 	if t.acked == 0 || t.acked < t.meta.Bytes && stuck {
 		*t = transfer{meta: r.snapshot}
 	}
-	t.sent, t.asked, t.rewound, t.checked = t.acked, false, true, 0
+	t.sent = t.acked
+	t.asked = false
+	t.rewound = true
+	t.checked = 0
 }
 
 func (r *Raft) handleSnapshotReply(m *Message) {
@@ -162,9 +165,16 @@ func (r *Raft) handleSnapshotReply(m *Message) {
 		// Installation failed. Wait for the next timeout before retrying, or a corrupt
 		// snapshot would be resent in a tight loop.
 		r.note("member %v could not install snapshot %d", p.id, m.LogIndex)
-		t.acked, t.sent, t.asked, t.silentTicks, t.checked = 0, t.meta.Bytes, true, 0, 0
+		t.acked = 0
+		t.sent = t.meta.Bytes
+		t.asked = true
+		t.silentTicks = 0
+		t.checked = 0
 	case want > t.acked: // the follower may have data from an earlier transfer of the same file
-		t.acked, t.sent, t.silentTicks, t.checked = want, max(t.sent, want), 0, 0
+		t.acked = want
+		t.sent = max(t.sent, want)
+		t.silentTicks = 0
+		t.checked = 0
 		p.stall.active = false
 		r.dirty = true
 	case want < t.checked, want < t.acked && t.rewound: // a chunk was lost, or the follower started over
@@ -295,7 +305,9 @@ func (r *Raft) resetLog(meta *SnapshotMeta) {
 	r.configs = []configAt{newConfigAt(meta.Index, meta.Config)}
 	r.changed = true
 	r.unsave(meta.Index)
-	r.durable, r.savedTo, r.cut = meta.Index, meta.Index, false
+	r.durable = meta.Index
+	r.savedTo = meta.Index
+	r.cut = false
 	r.reset, r.resetLSN = meta, r.lsn+1
 	r.compacted = 0 // the Reset invalidates all stored entries anyway
 }

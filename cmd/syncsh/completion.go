@@ -27,7 +27,8 @@ and are omitted if the cluster does not respond within 0.5 s.`,
 		Args:      cobra.MatchAll(cobra.ExactArgs(1), cobra.OnlyValidArgs),
 		ValidArgs: shells,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			switch root := cmd.Root(); args[0] {
+			root := cmd.Root()
+			switch args[0] {
 			case "bash":
 				return root.GenBashCompletionV2(os.Stdout, true)
 			case "zsh":
@@ -47,7 +48,9 @@ func (f *clientFlags) completeWith(cmd *cobra.Command, names func(ctx context.Co
 	if err != nil {
 		return nil, nothing
 	}
-	conf.Timeout, conf.Mode, conf.Name = shell.CompleteTimeout, client.Stale, "syncsh completion"
+	conf.Timeout = shell.CompleteTimeout
+	conf.Mode = client.Stale
+	conf.Name = "syncsh completion"
 	ctx, cancel := context.WithTimeout(cmd.Context(), shell.CompleteTimeout)
 	defer cancel()
 	c, err := client.Dial(ctx, conf)

@@ -72,9 +72,9 @@ a cluster with a key needs --key-file, or that check is skipped.`,
 				return shell.ErrInterrupted
 			}
 			if json {
-				return failUnless(report.OK, render.PrintJSON(report))
+				return exitStatus(report.OK, render.PrintJSON(report))
 			}
-			return failUnless(report.OK, report.Write(tty.Stdout))
+			return exitStatus(report.OK, report.Write(tty.Stdout))
 		})
 	}
 	return cmd

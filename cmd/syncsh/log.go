@@ -24,7 +24,7 @@ also reach earlier entries, as far as the directory and its history have them.
 			if cmd.Flags().Changed("from") { // 0 is the start of the log, not the default
 				r.From = max(r.From, 1)
 			}
-			return failUnless(inspect.Log(args[0], r, json))
+			return exitStatus(inspect.Log(args[0], r, json))
 		},
 	}
 	cat.Flags().Uint64Var(&r.From, "from", 0, "first index to show")

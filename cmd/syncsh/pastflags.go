@@ -56,6 +56,6 @@ func (f *pastFlags) with(ctx context.Context, run func(ctx context.Context, p *p
 		if errors.Is(err, context.Canceled) {
 			return asInterrupted(ctx, err)
 		}
-		return failUnless(!p.Inexact, past.Error(err))
+		return exitStatus(!p.Inexact, past.Error(err))
 	})
 }

@@ -212,7 +212,8 @@ func TestLostOutputFails(t *testing.T) {
 		cmd := exec.Command("syncsh", args...)
 		var stderr bytes.Buffer
 		cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(input), full, &stderr
-		if _ = cmd.Run(); cmd.ProcessState.ExitCode() != exitFailed || !strings.Contains(stderr.String(), "no space left") {
+		_ = cmd.Run()
+		if cmd.ProcessState.ExitCode() != exitFailed || !strings.Contains(stderr.String(), "no space left") {
 			t.Errorf("%v with %q: exit code %d, %q", args, input, cmd.ProcessState.ExitCode(), &stderr)
 		}
 	}

@@ -106,10 +106,12 @@ func (f *recoverFlags) run() error {
 		for _, d := range c.Damage {
 			unused = append(unused, restore.DamageOf(d))
 		}
-		if old = c; c.LastIndex() == 0 {
+		old = c
+		if c.LastIndex() == 0 {
 			return usage("%s: %v", f.data, persist.ErrNothing)
 		}
-		if notes = inspect.RecoveryNotes(c, foreign); !f.json {
+		notes = inspect.RecoveryNotes(c, foreign)
+		if !f.json {
 			inspect.WriteRecoveryPlan(tty.Stdout, c, notes)
 		}
 	} else if !f.json {

@@ -25,7 +25,8 @@ func TestObserverFlagOnAVoter(t *testing.T) {
 	data := t.TempDir()
 	p := startProcess(t, "--data", data)
 	p.AwaitLine(t, "msg=ready")
-	if p.Stop(t); strings.Contains(p.Log(), "keeps its role") {
+	p.Stop(t)
+	if strings.Contains(p.Log(), "keeps its role") {
 		t.Errorf("a warning without --observer:\n%s", p.Log())
 	}
 	startProcess(t, "--data", data, "--observer").AwaitLine(t, "keeps its role")

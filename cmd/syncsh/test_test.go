@@ -153,7 +153,8 @@ func TestSpecVerdicts(t *testing.T) {
 		}
 		for _, asJSON := range []bool{false, true} {
 			cmd, want := exec.Command("syncsh", append([]string{"test", "--seeds", "1"}, strings.Fields(c.args)...)...), c.wantText
-			if cmd.Dir = dir; asJSON {
+			cmd.Dir = dir
+			if asJSON {
 				cmd.Args = append(cmd.Args, "--json")
 				want = cmp.Or(c.wantJSON, want)
 			}

@@ -54,7 +54,9 @@ func distance(a, b string) int {
 		row[j] = uint8(j)
 	}
 	for i := 1; i <= len(a); i++ {
-		before, above, row[0] = above, row, uint8(i)
+		before = above
+		above = row
+		row[0] = uint8(i)
 		for j := 1; j <= len(b); j++ {
 			cost := uint8(1)
 			if a[i-1] == b[j-1] {

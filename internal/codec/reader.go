@@ -157,7 +157,8 @@ func (r *Reader) MapLen() int {
 // nil.
 func List[T any](r *Reader, one func(*Reader) T) (list []T) {
 	for range r.Len() {
-		if list = append(list, one(r)); r.err != nil {
+		list = append(list, one(r))
+		if r.err != nil {
 			return nil
 		}
 	}

@@ -99,7 +99,9 @@ func DecodeFields(h Head, d *codec.Decoder) (Command, error) {
 	case Setting:
 		c.Name, c.Value = r.String(), r.Number()
 	case SetUser:
-		c.Name, c.PublicKey, c.NodeKey = r.String(), r.Binary(), r.Binary()
+		c.Name = r.String()
+		c.PublicKey = r.Binary()
+		c.NodeKey = r.Binary()
 		c.Rights = codec.List(r, (*codec.Reader).String)
 	case Timers, TimersAfter:
 		c.Action = TimerAction(r.UintIn("action", uint64(RetryTimers), uint64(DiscardTimers)))

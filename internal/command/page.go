@@ -68,8 +68,12 @@ func DecodePageQuery(d *codec.Decoder) (PageQuery, error) {
 	if ahead := *r; ahead.Len() > codec.DepthMax {
 		r.Refuse(codec.ErrDepth)
 	}
-	q.Path, q.Cursor, q.Index = codec.List(r, (*codec.Reader).Raw), r.Uint(), r.Uint()
-	q.Order, q.Key, q.After = Order(r.UintIn("order", 0, uint64(Descending))), r.RawOrNil(), r.Bool()
+	q.Path = codec.List(r, (*codec.Reader).Raw)
+	q.Cursor = r.Uint()
+	q.Index = r.Uint()
+	q.Order = Order(r.UintIn("order", 0, uint64(Descending)))
+	q.Key = r.RawOrNil()
+	q.After = r.Bool()
 	q.Entries, q.Bytes = int(r.UintIn("entries", 0, AllEntries)), int(r.UintIn("bytes", 0, math.MaxInt32))
 	return q, r.End()
 }

@@ -70,7 +70,9 @@ func ReadResult(r *codec.Reader) (res Result) {
 		res.Values = r.RawArray()
 	} else {
 		r.Array(3)
-		res.Message, res.Traceback, res.Value = r.String(), r.String(), r.RawOrNil()
+		res.Message = r.String()
+		res.Traceback = r.String()
+		res.Value = r.RawOrNil()
 	}
 	if n == resultTimed {
 		res.Times = readTimes(r)

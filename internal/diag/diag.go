@@ -45,7 +45,9 @@ func New(code Code, format string, args ...any) Diagnostic {
 
 // At returns d with a position. The line and the column are 0 if they are unknown.
 func (d Diagnostic) At(file string, line, col int) Diagnostic {
-	d.File, d.Line, d.Col = file, line, col
+	d.File = file
+	d.Line = line
+	d.Col = col
 	return d
 }
 

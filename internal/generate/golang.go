@@ -292,7 +292,9 @@ func (g *goFile) signatureOf(m command.Method, s signature.Signature) goSignatur
 	}
 	names = goNames.distinct(names)
 
-	params, args, more := []string{"ctx context.Context"}, []string{}, ""
+	params := []string{"ctx context.Context"}
+	args := []string{}
+	more := ""
 	for i, f := range s.Params {
 		if f.Name == "..." {
 			params, more = append(params, names[i]+" ..."+g.typeOf(f.Type)), names[i]
@@ -317,7 +319,9 @@ func (g *goFile) signatureOf(m command.Method, s signature.Signature) goSignatur
 	var results, values []string
 	var targets string
 	for i, f := range returns {
-		result, typ, dst := names[len(s.Params)+i], g.fieldType(f), "&%s"
+		result := names[len(s.Params)+i]
+		typ := g.fieldType(f)
+		dst := "&%s"
 		switch {
 		case f.Name == "...":
 			typ, dst = "[]"+g.typeOf(f.Type), "syncshRest{&%s}"

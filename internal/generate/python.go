@@ -51,7 +51,10 @@ var python = &language{
 }
 
 func init() { // avoids an initialisation cycle
-	python.record, python.writeObject, python.writeAsync, python.writeRecord = pyFields, pyObject, pyAsyncObject, pyRecord
+	python.record = pyFields
+	python.writeObject = pyObject
+	python.writeAsync = pyAsyncObject
+	python.writeRecord = pyRecord
 }
 
 func pyDoc(indent, text string) string {

@@ -657,7 +657,8 @@ console.log(await call(cluster.actingAs("bob")), await call(cluster.actingAs("an
 		ts:   `console.log(await cluster._call("renewal", ["o", "m"], 1, 9000, 9000))`,
 		py:   `print(cluster._run(["o", "m"], "renewal", 1, 9))`,
 		serve: func(_ *mockNodes, node int, w http.ResponseWriter, r *http.Request) {
-			if io.Copy(io.Discard, r.Body); node == 0 {
+			io.Copy(io.Discard, r.Body)
+			if node == 0 {
 				<-r.Context().Done()
 				return
 			}

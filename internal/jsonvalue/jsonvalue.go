@@ -198,7 +198,8 @@ func appendElements(b []byte, r *codec.Reader, n int, keys bool, depth int, s st
 		if keys {
 			r.Raw()
 		}
-		if b = appendValue(b, r, depth+1, s, each); r.Err() != nil {
+		b = appendValue(b, r, depth+1, s, each)
+		if r.Err() != nil {
 			return b
 		}
 	}
@@ -236,7 +237,8 @@ func appendMap(b []byte, r *codec.Reader, depth int, s style, as Shape) []byte {
 		}
 		key := keyText(r)
 		b = append(appendString(b, key, s), ':')
-		if b = appendValue(b, r, depth+1, s, under(as, key)); r.Err() != nil {
+		b = appendValue(b, r, depth+1, s, under(as, key))
+		if r.Err() != nil {
 			return b
 		}
 	}
@@ -252,7 +254,8 @@ func appendPairs(b []byte, r *codec.Reader, n int, array bool, depth int, s styl
 		if i > 0 {
 			b = append(b, ',')
 		}
-		if b = append(b, '['); array {
+		b = append(b, '[')
+		if array {
 			b = strconv.AppendInt(b, int64(i+1), 10)
 		} else {
 			b = appendValue(b, r, depth+1, s, nil)

@@ -46,7 +46,8 @@ func areNames(keys iter.Seq[[]byte], size int, s style) bool {
 	for key := range keys {
 		r := codec.NewReader(key)
 		if r.Peek() != codec.KindString { // non-string keys sort first
-			if mixed = true; s == exactStyle {
+			mixed = true
+			if s == exactStyle {
 				return false
 			}
 			continue

@@ -45,7 +45,9 @@ func NewPackets(keys Keys) *Packets {
 func (p *Packets) SetKeys(keys Keys) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.keys, p.own, p.open = keys, nil, map[[saltBytes]byte]cipher.AEAD{}
+	p.keys = keys
+	p.own = nil
+	p.open = map[[saltBytes]byte]cipher.AEAD{}
 	for _, k := range keys {
 		var salt [saltBytes]byte
 		rand.Read(salt[:])

@@ -46,7 +46,9 @@ type transfer struct {
 func (t *transfer) run(whenReady func(func(uintptr) bool) error, b []byte) (int, syscall.Errno, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.b, t.n, t.errno = b, 0, 0
+	t.b = b
+	t.n = 0
+	t.errno = 0
 	err := whenReady(t.try)
 	t.b = nil
 	return t.n, t.errno, err

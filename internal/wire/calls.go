@@ -29,8 +29,11 @@ func DecodeStatusAsk(payload []byte) (ask uint64, err error) {
 	for i := range r.Len() {
 		if i == 0 {
 			ask = r.Uint()
-		} else if r.Raw(); r.Err() != nil {
-			break
+		} else {
+			r.Raw()
+			if r.Err() != nil {
+				break
+			}
 		}
 	}
 	return ask, r.End()

@@ -118,7 +118,9 @@ func (r *Reader) SkipRequest() (id uint64, err error) {
 	head := codec.NewReader(body)
 	openRequest(&head, 6, FrameRequest)
 	id, rest := head.Uint(), int64(size-len(body))
-	r.chunk, r.start, r.end = nil, 0, 0
+	r.chunk = nil
+	r.start = 0
+	r.end = 0
 	if err = cmp.Or(head.Err(), r.holds(0, 0)); err == nil {
 		_, err = io.CopyN(io.Discard, r.r, rest)
 	}
@@ -211,7 +213,9 @@ var unusedChunks sync.Pool
 func (r *Reader) awaitFrame() error {
 	unused := r.chunk[r.end:]
 	unusedChunks.Put(&unused)
-	r.chunk, r.start, r.end = r.head[:], 0, 0
+	r.chunk = r.head[:]
+	r.start = 0
+	r.end = 0
 	r.large = false
 	err := r.read()
 	if chunk, ok := unusedChunks.Get().(*[]byte); ok {
@@ -261,7 +265,9 @@ func (r *Reader) room(need int) error {
 	}
 	chunk := make([]byte, size)
 	copy(chunk, r.chunk[r.start:r.end])
-	r.chunk, r.start, r.end = chunk, 0, have
+	r.chunk = chunk
+	r.start = 0
+	r.end = have
 	r.large = size > chunkBytesMin
 	return nil
 }

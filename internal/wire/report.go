@@ -83,7 +83,9 @@ func decodeReport(frame []byte) (*Report, error) {
 		Expect: int(r.UintIn("report voter count", 0, expectMax)), Memory: int64(r.UintIn("report memory", 0, memoryMax)),
 	}
 	flags := r.UintIn("report flags", 0, reportFaulty|reportSlow|reportWatched|reportLowMemory)
-	report.Faulty, report.Slow, report.Watched = flags&reportFaulty != 0, flags&reportSlow != 0, flags&reportWatched != 0
+	report.Faulty = flags&reportFaulty != 0
+	report.Slow = flags&reportSlow != 0
+	report.Watched = flags&reportWatched != 0
 	report.LowMemory = flags&reportLowMemory != 0
 	return report, r.End()
 }

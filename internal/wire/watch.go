@@ -167,14 +167,20 @@ func DecodeWatch(payload []byte) (w Watch, err error) {
 	r.Array(n)
 	switch kind := r.UintIn("watch kind", watchPlace, watchQuery); kind {
 	case watchPlace:
-		w.Object, w.Keys, w.MustExist = r.StringMax(NameBytesMax), r.RawArray(), r.Bool()
+		w.Object = r.StringMax(NameBytesMax)
+		w.Keys = r.RawArray()
+		w.MustExist = r.Bool()
 	case watchQuery:
-		w.Object, w.Method, w.Args = r.StringMax(NameBytesMax), r.StringMax(NameBytesMax), r.RawArray()
+		w.Object = r.StringMax(NameBytesMax)
+		w.Method = r.StringMax(NameBytesMax)
+		w.Args = r.RawArray()
 		if w.Method == "" {
 			r.Refuse(fmt.Errorf("live query has no method: %w", codec.ErrRange))
 		}
 	case watchTopic:
-		w.Topic, w.Start, w.After = r.StringMax(NameBytesMax), r.UintIn("watch start", WatchNow, WatchAfterNumber), r.Uint()
+		w.Topic = r.StringMax(NameBytesMax)
+		w.Start = r.UintIn("watch start", WatchNow, WatchAfterNumber)
+		w.After = r.Uint()
 		if w.Topic == "" {
 			r.Refuse(fmt.Errorf("watch topic is empty: %w", codec.ErrRange))
 		}

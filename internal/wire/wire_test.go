@@ -217,7 +217,8 @@ func TestRefusedEntries(t *testing.T) {
 		{"last index", 1<<64 - 2, 1, true}, {"past the last index", 1<<64 - 2, 2, false},
 	} {
 		r := codec.NewReader(entry(c.span))
-		if got := readEntries(&r, c.after); (r.End() == nil) != c.ok {
+		got := readEntries(&r, c.after)
+		if (r.End() == nil) != c.ok {
 			t.Errorf("%s: %+v, %v", c.name, got, r.Err())
 		}
 	}

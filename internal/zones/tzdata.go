@@ -122,7 +122,12 @@ func describe(data []byte) (string, error) {
 func changeTimes(data []byte) (times []int64) {
 	const headerBytes, countsAt = 44, 20
 	count := func(i int) int { return int(binary.BigEndian.Uint32(data[countsAt+4*i:])) }
-	utc, standard, leaps, changes, types, chars := count(0), count(1), count(2), count(3), count(4), count(5)
+	utc := count(0)
+	standard := count(1)
+	leaps := count(2)
+	changes := count(3)
+	types := count(4)
+	chars := count(5)
 	data = data[headerBytes+5*changes+6*types+chars+8*leaps+standard+utc:]
 	for i := range count(3) {
 		times = append(times, int64(binary.BigEndian.Uint64(data[headerBytes+8*i:])))

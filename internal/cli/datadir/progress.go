@@ -27,7 +27,8 @@ func ProgressFS(bar *tty.Bar, what, path string, logPasses, snapshotPasses uint6
 		if err != nil { // the error is reported when the file is read
 			continue
 		}
-		switch n := uint64(st.Size()); {
+		n := uint64(st.Size())
+		switch {
 		case filepath.Ext(file) == ".wal":
 			size, toRead = size+n, toRead+logPasses*n
 		case filepath.Ext(file) == ".snap" || file == path:

@@ -16,7 +16,9 @@ import (
 // BuiltInPrototypes returns the built-in scripts that the project needs for its instances, as with
 // object("outbox", "queue"). They are for a cluster that lacks them, and never replace a deployed script.
 func (p Project) BuiltInPrototypes() (needed []command.Script) {
-	prototypes, defined, computed := map[string]bool{}, map[string]bool{}, false
+	prototypes := map[string]bool{}
+	defined := map[string]bool{}
+	computed := false
 	for _, s := range p.Scripts {
 		words, _ := lint.WordsOf(s.Source) // the deploy reports a syntax error
 		maps.Copy(prototypes, words.Prototypes)

@@ -34,7 +34,8 @@ func certificates(nodes []client.StatusNode, connect []string) (checks []Check) 
 		if cert.Doubt != "" {
 			others = append(others, Check{"certificate", n.Name, Warn, cert.Doubt, "issue another one, which the node loads without a restart"})
 		}
-		if checks = append(checks, others...); c.Status != OK || len(others) == 0 {
+		checks = append(checks, others...)
+		if c.Status != OK || len(others) == 0 {
 			checks = append(checks, c)
 		}
 	}

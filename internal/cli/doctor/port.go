@@ -126,7 +126,9 @@ func listenerAt(ctx context.Context, addr string, conf client.Config) (*client.N
 	if client.CodeOf(err) != client.CodeDenied || conf.KeyFile == "" && conf.User == "" {
 		return s, err
 	}
-	conf.KeyFile, conf.User, conf.Secret = "", "", ""
+	conf.KeyFile = ""
+	conf.User = ""
+	conf.Secret = ""
 	if _, anonymous := statusAt(ctx, addr, conf); anonymous != nil {
 		return nil, anonymous
 	}

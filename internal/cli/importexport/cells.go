@@ -103,7 +103,9 @@ func endsInEscape(text string) bool { return (len(text)-len(strings.TrimRight(te
 
 // split splits a row that has no quoted cells.
 func (r *cellReader) split(text string) (cells []string) {
-	delimiter, start, end := string(r.layout.delimiter), 0, 0
+	delimiter := string(r.layout.delimiter)
+	start := 0
+	end := 0
 	for part := range strings.SplitSeq(text, delimiter) {
 		end += len(part)
 		if r.quoting != QuotingBackslash || !endsInEscape(part) || end == len(text) {

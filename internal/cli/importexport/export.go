@@ -44,7 +44,8 @@ type table struct {
 func (x *Export) open() (*table, error) {
 	c, q := x.Source.Open(x.Object), scan.All(x.Path)
 	page, err := c.Page(q)
-	if x.Index = c.Index(); errors.Is(err, scan.ErrUnsupported) {
+	x.Index = c.Index()
+	if errors.Is(err, scan.ErrUnsupported) {
 		page, err = x.wholePage()
 	}
 	if err != nil {
@@ -74,7 +75,8 @@ func (x *Export) open() (*table, error) {
 
 func (x *Export) wholePage() (page command.TablePage, err error) {
 	value, index, err := x.Source.Get(x.Object, x.Path)
-	if x.Index = index; err != nil {
+	x.Index = index
+	if err != nil {
 		return page, err
 	}
 	switch r := codec.NewReader(value); r.Peek() {

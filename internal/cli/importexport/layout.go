@@ -45,7 +45,9 @@ type record struct {
 
 func (l *layout) csvReader(file io.Reader) *csv.Reader {
 	r := csv.NewReader(file)
-	r.Comma, r.FieldsPerRecord, r.TrimLeadingSpace = l.delimiter, -1, l.padded
+	r.Comma = l.delimiter
+	r.FieldsPerRecord = -1
+	r.TrimLeadingSpace = l.padded
 	return r
 }
 
@@ -71,7 +73,8 @@ func findLayout(sample []byte, o *Options) (best layout, err error) {
 		if delimiter == '\t' && o.Tabs && len(l.header) > 1 {
 			return l, l.check(sample, o)
 		}
-		if all = append(all, l); best.header == nil || l.betterThan(&best) {
+		all = append(all, l)
+		if best.header == nil || l.betterThan(&best) {
 			best = l
 		}
 	}

@@ -193,13 +193,16 @@ func (l *Loader) load(ctx context.Context, rows Rows, from Position) error {
 		select {
 		case row := <-next:
 			if end = row.err; end == nil {
-				l.window, l.bytes, nextLine = append(l.window, sentRow{Row: row.Row}), l.bytes+len(row.Args), row.Line+1
+				l.window = append(l.window, sentRow{Row: row.Row})
+				l.bytes = l.bytes + len(row.Args)
+				nextLine = row.Line + 1
 				l.send(len(l.window) - 1)
 			}
 		case a := <-l.answers:
 			failed = !l.take(a) || failed
 		case <-interrupted:
-			if interrupted = nil; end == nil {
+			interrupted = nil
+			if end == nil {
 				end = ctx.Err()
 			}
 		}
@@ -260,13 +263,17 @@ func (l *Loader) open(ctx context.Context, from Position) error {
 	}
 	ordered := command.OpenedOrdered(r)
 	l.session = command.OpenedSession(r)
-	l.size, l.sizeMax, l.fastest = 1, 1, l.Timeout
+	l.size = 1
+	l.sizeMax = 1
+	l.fastest = l.Timeout
 	l.answers = make(chan answer, command.SessionWindow)
 	if ordered {
 		l.sizeMax = command.SessionWindow
 	}
 	if from.Session != 0 {
-		l.session, l.acked, l.unknown = from.Session, from.Serial-1, anySerial
+		l.session = from.Session
+		l.acked = from.Serial - 1
+		l.unknown = anySerial
 	}
 	if l.Started != nil {
 		l.Started(l.position(max(from.Line, 1), false), ordered)
@@ -337,7 +344,9 @@ func (l *Loader) record(serial uint64, refused bool, err error) bool {
 		return false
 	}
 	row := &l.window[serial-l.acked-1]
-	row.applied, row.refused, row.forgotten = true, refused, client.CodeOf(err) == command.CodeForgotten
+	row.applied = true
+	row.refused = refused
+	row.forgotten = client.CodeOf(err) == command.CodeForgotten
 	l.unknown = max(l.unknown, serial)
 	for len(l.window) > 0 && l.window[0].applied {
 		l.acknowledge()
@@ -375,7 +384,8 @@ func (l *Loader) retry(ctx context.Context) error {
 	for deadline := time.Now().Add(l.Timeout); len(l.window) > 0; time.Sleep(pause.Next()) {
 		attempt, cancel := context.WithTimeout(context.WithoutCancel(ctx), l.attemptTimeout())
 		r, err := l.Cluster.Exec(attempt, client.OpPropose, client.Linearizable, l.call(0))
-		if cancel(); l.record(l.acked+1, l.isRefusal(r, err), err) {
+		cancel()
+		if l.record(l.acked+1, l.isRefusal(r, err), err) {
 			break
 		}
 		code := client.CodeOf(err)

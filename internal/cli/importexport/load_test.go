@@ -94,7 +94,8 @@ func source(c *shelltest.Cluster) scan.Source {
 func (c *lossyCluster) importRows(t *testing.T, from Position, timeout time.Duration, replaceLine int, replacement string) (*Loader, string, error) {
 	lines := make([]string, 400)
 	for i := range lines {
-		if lines[i] = fmt.Sprintf(`{"n":%d}`, i+1); i+1 == replaceLine {
+		lines[i] = fmt.Sprintf(`{"n":%d}`, i+1)
+		if i+1 == replaceLine {
 			lines[i] = replacement
 		}
 	}

@@ -41,7 +41,8 @@ func newImportProgress(l *Loader, in *countedFile, bar *tty.Bar, json bool) *imp
 		p.size = info.Size()
 	}
 	l.Started = func(from Position, pipelined bool) {
-		if p.from = from; !pipelined {
+		p.from = from
+		if !pipelined {
 			fmt.Fprintln(tty.Stderr, "syncsh: rows are sent one at a time until all nodes are upgraded to machine version 2")
 		}
 	}
@@ -64,10 +65,12 @@ func (p *importProgress) show(quiet bool) {
 	if p.size > 0 {
 		share = min(float64(p.in.read.Load())/float64(p.size), 1)
 	}
-	if p.bar.Show("import", share, text); p.bar != nil || now.Sub(p.printed) < progressPause {
+	p.bar.Show("import", share, text)
+	if p.bar != nil || now.Sub(p.printed) < progressPause {
 		return
 	}
-	if p.printed = now; share >= 0 {
+	p.printed = now
+	if share >= 0 {
 		text += fmt.Sprintf(", %d%%", int(100*share))
 	}
 	fmt.Fprintf(tty.Stderr, "syncsh: import: %s\n", text)

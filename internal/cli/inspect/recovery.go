@@ -52,7 +52,9 @@ func WriteRecoveryPlan(w io.Writer, c *persist.Contents, notes []string) {
 			voters = append(voters, fmt.Sprintf("%s (%s)", m.Name, m.ID))
 		}
 	}
-	id, last, commit := c.Identity, c.LastIndex(), c.HardState.Commit
+	id := c.Identity
+	last := c.LastIndex()
+	commit := c.HardState.Commit
 	fmt.Fprintf(w, "%s is the directory of node %s (%s), cluster %s\n", c.Path, id.Name, id.NodeID, id.Cluster)
 	fmt.Fprintf(w, "voters: %s\n", strings.Join(voters, ", "))
 	fmt.Fprintf(w, "the log ends at %d and is known to be committed up to %d\n", last, commit)

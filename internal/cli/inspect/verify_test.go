@@ -28,7 +28,8 @@ func TestVerifyWithoutPermission(t *testing.T) {
 		t.Fatal(err)
 	}
 	err = dir.SetIdentity(persist.Identity{NodeID: 7, Name: "n1"})
-	if dir.Close(); err != nil {
+	dir.Close()
+	if err != nil {
 		t.Fatal(err)
 	}
 	_, err = Verify(data, closedHistory{persist.OSFS()})

@@ -137,7 +137,8 @@ func (v Verdict) JSON() any {
 			dj.First.LogCommand, _ = shell.DecodeLogCommand(d.Command)
 			dj.First.Was, dj.First.Is = shell.ResultTexts(d.Was, d.Is)
 			dj.First.Paths, _ = shell.ChangedPlaces(d.Paths) // the state machine encoded them
-			if dj.First.PathsLeftOut = d.PathsLeftOut; d.PathsErr != nil {
+			dj.First.PathsLeftOut = d.PathsLeftOut
+			if d.PathsErr != nil {
 				dj.First.PathsError = d.PathsErr.Error()
 			}
 			j.Differences = append(j.Differences, dj)

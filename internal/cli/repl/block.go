@@ -65,7 +65,8 @@ func (t *terminal) run(ctx context.Context, line string) (more bool, err error) 
 			lines = append(lines, line)
 		}
 		edited, err := edit("input.lua", []byte(strings.Join(lines, "\n")+"\n"))
-		if c.left = 0; err != nil {
+		c.left = 0
+		if err != nil {
 			return len(c.pending) > 0, err
 		}
 		c.reset()

@@ -141,7 +141,9 @@ func (c *cells) shown(line []rune) string {
 // moves reports whether the key moves the cursor within a multi-line input: up, down, or to
 // the start or end of a line. If so, the next call to c.changed performs the move.
 func (c *cells) moves(key rune) bool {
-	begins, ends, at := []int{0}, []int{}, 0
+	begins := []int{0}
+	ends := []int{}
+	at := 0
 	for i, r := range c.last {
 		if text, _ := c.textOf(r); text != "\n" {
 			continue

@@ -70,7 +70,8 @@ func TestCells(t *testing.T) {
 		t.Fatalf("shown as %q", p.cells.shown(p.line))
 	}
 	p.key(readline.CharBackspace)
-	if p.key(readline.CharBackspace); len(p.line) != 0 {
+	p.key(readline.CharBackspace)
+	if len(p.line) != 0 {
 		t.Fatalf("left: %q", p.cells.text(p.line))
 	}
 }

@@ -66,7 +66,8 @@ func newHistory(rl *readline.Instance, cells *cells) *history {
 // would keep as the oldest entry.
 func (h *history) save(input string) {
 	if h.begun = h.begun || input != ""; h.begun {
-		if h.mu.Lock(); strings.TrimSpace(input) != "" {
+		h.mu.Lock()
+		if strings.TrimSpace(input) != "" {
 			h.inputs = append(h.inputs[max(len(h.inputs)-historyLinesMax+1, 0):], input)
 		}
 		h.mu.Unlock()

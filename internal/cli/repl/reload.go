@@ -105,7 +105,8 @@ func (r *reloader) run(ctx context.Context) {
 		if code := client.CodeOf(err); ctx.Err() != nil || code == client.CodeNoLeader || code == client.CodeTimeout {
 			return nil // the next poll retries the reload
 		}
-		if handled = state; err != nil {
+		handled = state
+		if err != nil {
 			fmt.Fprintf(r.console.err, "not deployed: %s%s\n", shell.ErrorText(err, false), shell.DeployPlace(err))
 			r.adviseMissing()
 			r.adviseRename(ctx, err, scripts)

@@ -312,7 +312,8 @@ func (t *terminal) loop(ctx context.Context, s *shell.Session) error {
 			more, err = t.run(ctx, line)
 			return err
 		})
-		if t.more.Store(more); !more {
+		t.more.Store(more)
+		if !more {
 			t.remember()
 		}
 		var exit *shell.ExitError

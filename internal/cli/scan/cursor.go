@@ -74,7 +74,10 @@ func (c *Cursor) Close() {
 	if c.open {
 		c.Source.Post(command.AppendCloseCursor(nil, c.id))
 	}
-	c.id, c.index, c.open = lastCursor.Add(1), 0, false // use a new id, since the next query may arrive before the close request
+	// use a new id, since the next query may arrive before the close request
+	c.id = lastCursor.Add(1)
+	c.index = 0
+	c.open = false
 }
 
 // All returns a query for all entries at path, in the same order as Lua's pairs.
@@ -161,7 +164,8 @@ func (c *Cursor) AppendFrom(b []byte, path command.Path, page command.TablePage)
 		if !page.Array {
 			b = append(b, e.Key...)
 		}
-		if b = append(b, e.Value...); e.Value == nil {
+		b = append(b, e.Value...)
+		if e.Value == nil {
 			b, err = c.Append(b, path.With(e.Key))
 		}
 		return err
@@ -174,7 +178,8 @@ func (s Source) Read(object string, path command.Path) (value []byte, err error)
 	for range restartsMax {
 		c := s.Open(object)
 		value, err = c.Append(value[:0], path)
-		if c.Close(); !errors.Is(err, ErrLost) {
+		c.Close()
+		if !errors.Is(err, ErrLost) {
 			break
 		}
 	}

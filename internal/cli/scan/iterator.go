@@ -94,7 +94,9 @@ func (it *Iterator) resume() error {
 	if again.count != it.count || again.sum.Sum64() != it.sum.Sum64() {
 		return fmt.Errorf("%v, and %w", ErrLost, ErrChanged)
 	}
-	it.query, it.page, it.index = again.query, again.page, it.cursor.Index()
+	it.query = again.query
+	it.page = again.page
+	it.index = it.cursor.Index()
 	return nil
 }
 

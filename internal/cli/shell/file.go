@@ -197,9 +197,15 @@ func (s *Session) popen(line string, write bool) (*file, error) {
 	if err != nil {
 		return nil, err
 	}
-	cmd, ours, theirs := shellCommand(line), r, w
-	if cmd.Stdout = w; write {
-		cmd.Stdin, cmd.Stdout, ours, theirs = r, os.Stdout, w, r
+	cmd := shellCommand(line)
+	ours := r
+	theirs := w
+	cmd.Stdout = w
+	if write {
+		cmd.Stdin = r
+		cmd.Stdout = os.Stdout
+		ours = w
+		theirs = r
 	}
 	defer theirs.Close()
 	if err := cmd.Start(); err != nil {

@@ -29,8 +29,8 @@ const helpText = `Enter Lua code. The cluster's objects are global variables:
   json.encode(v)  json.decode(s)  await(call)
 `
 
-// machineHelp is the help text for features that are unavailable in a browser.
-const machineHelp = `  exit([code])  http.get(url)  http.post(url, body)
+// hostHelp is the help text for features that are unavailable in a browser.
+const hostHelp = `  exit([code])  http.get(url)  http.post(url, body)
                                         responses are {status, ok, body, headers}
   .help                                 list the dot-commands
 `
@@ -45,7 +45,7 @@ func (s *Session) help(l *lua.LState, name string) error {
 	if name == "" {
 		s.writeText(helpText)
 		if l.G.Global.RawGetString("http") != lua.LNil {
-			s.writeText(machineHelp)
+			s.writeText(hostHelp)
 		}
 		return nil
 	}

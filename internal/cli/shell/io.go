@@ -321,7 +321,8 @@ func (b *ioLibrary) seek(l *lua.LState, f *file) int {
 func (b *ioLibrary) setvbuf(l *lua.LState, f *file) int {
 	full := l.CheckOption(1, []string{"no", "line", "full"}) == 2
 	err := f.flush()
-	if f.buffer = nil; full && f.w != nil && f.closer != nil {
+	f.buffer = nil
+	if full && f.w != nil && f.closer != nil {
 		f.buffer, b.buffered[f] = bufio.NewWriter(f.w), true
 	}
 	return b.result(l, lua.LTrue, err)
@@ -330,7 +331,8 @@ func (b *ioLibrary) setvbuf(l *lua.LState, f *file) int {
 // close implements file:close. It returns true to Lua, or the command's exit code if the
 // file came from io.popen.
 func (b *ioLibrary) close(l *lua.LState, f *file) int {
-	if f.closed = true; f.closer == nil {
+	f.closed = true
+	if f.closer == nil {
 		return fileResult(l, lua.LTrue, f.takeFailure())
 	}
 	delete(b.buffered, f)

@@ -140,7 +140,8 @@ func (t *jsonTree) Begin(bool) error {
 
 func (t *jsonTree) End(array bool) error {
 	level := *t.top()
-	if t.open = t.open[:len(t.open)-1]; array {
+	t.open = t.open[:len(t.open)-1]
+	if array {
 		return t.add(level.elements)
 	}
 	object := make(map[string]any, len(level.keys))

@@ -116,7 +116,9 @@ func DecodeLogCommand(b []byte) (LogCommand, error) {
 		l.Args, l.Text = []any{c.Version}, fmt.Sprint("machine version ", c.Version)
 	case command.Demoted:
 		id := fmt.Sprintf("%016x", c.Member)
-		l.Kind, l.Args, l.Text = "demoted", []any{id, c.Demoted}, fmt.Sprintf("member %s: %v", id, c.Demoted)
+		l.Kind = "demoted"
+		l.Args = []any{id, c.Demoted}
+		l.Text = fmt.Sprintf("member %s: %v", id, c.Demoted)
 	default:
 		fields()
 	}

@@ -69,7 +69,8 @@ func (b *nodeSession) awaitOutput(want string) {
 	b.t.Helper()
 	got := ""
 	for by := time.Now().Add(wiretest.Patience); !strings.Contains(got, want); time.Sleep(10 * time.Millisecond) {
-		if got += b.out.Take(); time.Now().After(by) {
+		got += b.out.Take()
+		if time.Now().After(by) {
 			b.t.Fatalf("printed %q, want %q", got, want)
 		}
 	}

@@ -16,7 +16,9 @@ import (
 // printField prints the large table returned by an input such as inv.rows, without building
 // it in memory.
 func (s *Session) printField(f *field) error {
-	c, page, path := f.cursor, f.page, encodePath(f.keys)
+	c := f.cursor
+	page := f.page
+	path := encodePath(f.keys)
 	defer c.Close()
 	switch {
 	case s.JSON.Load(): // read the whole table first: its keys determine whether it is an array or an object

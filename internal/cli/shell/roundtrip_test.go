@@ -22,7 +22,8 @@ func randomJSON(rng *rand.Rand, depth int) string {
 		return scalars[rng.IntN(len(scalars))]
 	}
 	for i := range items {
-		if items[i] = randomJSON(rng, depth+1); kind == 2 {
+		items[i] = randomJSON(rng, depth+1)
+		if kind == 2 {
 			items[i] = `"` + strconv.Itoa(i) + `":` + items[i]
 		}
 	}

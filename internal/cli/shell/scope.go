@@ -64,7 +64,8 @@ func withKeep(stmts []ast.Stmt) []ast.Stmt {
 				declared.Exprs = append(declared.Exprs, &ast.IdentExpr{Value: name})
 			}
 		case *ast.ReturnStmt:
-			if end = i; len(stmt.Exprs) == 0 {
+			end = i
+			if len(stmt.Exprs) == 0 {
 				call.Args = append(call.Args, &ast.TrueExpr{})
 			}
 		}

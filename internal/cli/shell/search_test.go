@@ -48,10 +48,13 @@ func TestFilterSeesOnlyItsRecord(t *testing.T) {
 		got := "none"
 		if s, err := NewSearch(t.Context(), Criteria{Filter: filter}, 0, 0); err != nil {
 			got = err.Error()
-		} else if addRecord(t, s, 1, record); s.Result().Matched == 1 {
-			got = "match"
-		} else if s.Result().Failed == 1 {
-			got = s.Result().FirstError
+		} else {
+			addRecord(t, s, 1, record)
+			if s.Result().Matched == 1 {
+				got = "match"
+			} else if s.Result().Failed == 1 {
+				got = s.Result().FirstError
+			}
 		}
 		if !strings.Contains(got, want) {
 			t.Errorf("%.60s: got %q, want %q", filter, got, want)

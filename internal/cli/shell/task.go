@@ -143,8 +143,13 @@ func (s *scheduler) start(p *Process, ctx context.Context, job func(*task)) bool
 		t = &task{sched: s, thread: thread, turn: make(chan struct{})}
 		go t.loop()
 	}
-	t.job, t.proc, t.ended, t.looked = job, p, false, 0
-	t.unread, t.printed, t.unconfirmed = nil, printedInput{}, false
+	t.job = job
+	t.proc = p
+	t.ended = false
+	t.looked = 0
+	t.unread = nil
+	t.printed = printedInput{}
+	t.unconfirmed = false
 	t.unanswered = nil
 	p.tasks = append(p.tasks, t)
 	t.setContext(ctx)
@@ -237,7 +242,9 @@ func (t *task) mayBlock(f func()) {
 		f()
 		return
 	}
-	thread, began, patient := s.lua.G.CurrentThread, time.Now(), t.patience > 0
+	thread := s.lua.G.CurrentThread
+	began := time.Now()
+	patient := t.patience > 0
 	switch {
 	case !patient:
 		s.parked <- struct{}{}

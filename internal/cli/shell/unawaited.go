@@ -48,7 +48,8 @@ func (s *Session) noteUnawaited(h *handle) {
 		return
 	}
 	u := &s.unawaited
-	if u.count, h.ignored = u.count+1, true; len(u.first) < unawaitedMax {
+	u.count, h.ignored = u.count+1, true
+	if len(u.first) < unawaitedMax {
 		u.first = append(u.first, h)
 	}
 	if u.warned || s.conf.World != nil {

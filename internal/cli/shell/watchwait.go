@@ -77,7 +77,7 @@ func (w *subscription) startSignals(object string, topics []string) error {
 	return nil
 }
 
-func (n *news) tell(e client.WatchEvent) {
+func (n *news) notify(e client.WatchEvent) {
 	if n.signaller != "" && e.Event.Object != n.signaller {
 		return
 	}

@@ -38,7 +38,9 @@ func AwaitHealthy(ctx context.Context, wait time.Duration, tolerates int, fetch 
 		case err == nil && lacking(s, tolerates) == "":
 			return s, nil
 		case err == nil && (within.Err() == nil || !answered): // the deadline makes the members seem unresponsive
-			missing, hasLeader, answered = lacking(s, tolerates), s.Leader != "", true
+			missing = lacking(s, tolerates)
+			hasLeader = s.Leader != ""
+			answered = true
 		case err == nil:
 		case code.Retry() != command.Elsewhere:
 			return nil, err

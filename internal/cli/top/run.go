@@ -84,7 +84,8 @@ type display struct {
 }
 
 func (d *display) take(a answer) {
-	if d.err = a.err; a.err == nil {
+	d.err = a.err
+	if a.err == nil {
 		d.view = New(d.before, a.status)
 		d.before = a.status
 	}

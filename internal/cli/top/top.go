@@ -192,7 +192,8 @@ func (b *builder) node(before, now *client.StatusNode) {
 			d := b.count(before, &now.Calls.Counts[i], seconds)
 			node.add(&d)
 		}
-		if n.Rate = node.rate(seconds); before != nil {
+		n.Rate = node.rate(seconds)
+		if before != nil {
 			b.view.Seconds = max(b.view.Seconds, seconds)
 			b.all.add(&node)
 			b.perS.CallsPerSecond += n.CallsPerSecond

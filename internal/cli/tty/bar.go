@@ -62,7 +62,10 @@ func (b *Bar) Bytes(what string, done, total uint64) {
 	defer b.mu.Unlock()
 	now := b.now()
 	if what != b.what || done < b.from {
-		b.what, b.from, b.began, b.drawn = what, done, now, time.Time{}
+		b.what = what
+		b.from = done
+		b.began = now
+		b.drawn = time.Time{}
 	}
 	text := Size(done)
 	share := -1.0
@@ -121,7 +124,9 @@ func (b *Bar) Clear() {
 	if b.shown {
 		io.WriteString(b.out, clearLine)
 	}
-	b.shown, b.what, b.full = false, "", false
+	b.shown = false
+	b.what = ""
+	b.full = false
 }
 
 // Size formats a byte count in binary units, such as "1.5 MiB".

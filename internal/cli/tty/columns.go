@@ -33,7 +33,8 @@ func Columns(rows [][]string, lead string, width int) string {
 			line += cell + strings.Repeat(" ", widths[i]-Width(cell)+columnGap)
 		}
 		last := r[len(r)-1]
-		switch below := strings.Repeat(" ", at); {
+		below := strings.Repeat(" ", at)
+		switch {
 		case width == 0 || at+Width(last) <= width:
 			b.WriteString(strings.TrimRight(line+last, " ") + "\n")
 		case width-at >= wrapRoomMin:

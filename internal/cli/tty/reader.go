@@ -44,7 +44,8 @@ func (r *Reader) ReadUntil(done <-chan struct{}, p []byte) (int, error) {
 	if r.inFlight != nil {
 		select {
 		case err := <-r.inFlight:
-			if r.inFlight = nil; len(r.data) == 0 {
+			r.inFlight = nil
+			if len(r.data) == 0 {
 				return 0, err
 			}
 		case <-done:

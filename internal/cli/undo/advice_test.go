@@ -100,7 +100,7 @@ func (s *scene) expectAdvice(o Options, block, says, omits string) Finding {
 func TestRepeatedRun(t *testing.T) {
 	effort.Long(t)
 	for flag, want := range map[string]string{"--rerun": `"bcd"`, "--skip": `"d"`} {
-		tell(t, []story{{flag, func(s *scene) {
+		runStories(t, []story{{flag, func(s *scene) {
 			s.deployClub()
 			for _, method := range []string{"grant", "admit", "enrol"} {
 				s.must(s.client.Create(s.t.Context(), method, "club"))
@@ -119,7 +119,7 @@ func TestRepeatedRun(t *testing.T) {
 
 func TestRerunAndSkip(t *testing.T) {
 	effort.Long(t)
-	tell(t, []story{
+	runStories(t, []story{
 		{"decide on a corrected import", func(s *scene) {
 			cluster.DeployBuiltins(s.t, s.client, "dict")
 			importRows := func(rope int) uint64 {
@@ -229,7 +229,7 @@ func TestRerunAndSkip(t *testing.T) {
 // The advice for each other kind of block leads to the right data, or to a refusal.
 func TestAdvice(t *testing.T) {
 	effort.Long(t)
-	tell(t, []story{
+	runStories(t, []story{
 		{"for a call that would fail", func(s *scene) {
 			o := s.accepting(s.call("bank:add", "ann", 500))
 			s.call("bank:spend", "ann", 1200)
@@ -393,7 +393,7 @@ func (s *scene) expectDifferenceAdvice(o Options, difference, says string) Findi
 }
 
 func TestAdviceForDifferences(t *testing.T) {
-	tell(t, []story{
+	runStories(t, []story{
 		{"for an invoice", func(s *scene) {
 			o := s.options(s.call("bank:add", "ann", 500))
 			s.call("bank:bill", "b", "ann")
@@ -473,7 +473,7 @@ func TestAdviceForCounters(t *testing.T) {
 			s.expectFindings(first, c.finding+" "+c.method)
 			return strings.Contains(first[0].Advice, "--keep")
 		}
-		tell(t, []story{{c.method, func(s *scene) {
+		runStories(t, []story{{c.method, func(s *scene) {
 			s.deploy("desk.lua", desk)
 			o := s.accepting(s.call(c.method, "stray", -50)) // it also lowers a number, but not the counter
 			s.call(c.method, "a", 10)
@@ -502,7 +502,7 @@ func TestAdviceForCounters(t *testing.T) {
 // A call that finds its record deleted writes a new one as a whole, and so restarts the counter or the list in it.
 func TestAdviceForCountersInDeletedRecords(t *testing.T) {
 	for _, method := range []string{"tracker:count", "tracker:append"} {
-		tell(t, []story{{method, func(s *scene) {
+		runStories(t, []story{{method, func(s *scene) {
 			s.deploy("tracker.lua", `
 local Tracker = object "tracker"
 function Tracker.replicated:count()
@@ -531,7 +531,7 @@ end`)
 // The methods that a block names for a built-in object restore what its clients see. Then --keep undoes the rest.
 func TestAdviceForBuiltIns(t *testing.T) {
 	effort.Integration(t)
-	tell(t, []story{{"with the methods that it names", func(s *scene) {
+	runStories(t, []story{{"with the methods that it names", func(s *scene) {
 		for _, c := range []struct{ object, before, mistake, method, reversal, view string }{
 			{"barrier", `o:arrive("b", "ann", 3, 600)`, `o:arrive("b", "bob", 3, 600)`, "leave", `("b", "bob")`, `o:status("b")`},
 			{"election", "", `o:stand("e", "ann", 600)`, "resign", `("e", "ann")`, `o:leader("e")`},

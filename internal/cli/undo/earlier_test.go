@@ -19,7 +19,7 @@ func (s *scene) undoAsAdvised(index uint64) *Report {
 
 func TestAdviceAfterEarlierUndos(t *testing.T) {
 	effort.Long(t)
-	tell(t, []story{
+	runStories(t, []story{
 		{"names all of them at once", func(s *scene) {
 			mistake := s.call("bank:add", "ann", 1)
 			for _, cents := range []int{2, 4, 8} {
@@ -76,7 +76,7 @@ func TestAdviceAfterEarlierUndos(t *testing.T) {
 func TestTakingBackAnIncludedUndo(t *testing.T) {
 	effort.Long(t)
 	const instead = "these arguments instead: "
-	tell(t, []story{
+	runStories(t, []story{
 		{"needs the later ones too", func(s *scene) {
 			oldest, older := s.call("bank:add", "ann", 1), s.call("bank:add", "ann", 2)
 			innocent, bad := s.call("bank:add", "ann", 4), s.call("bank:add", "ann", 8)
@@ -145,7 +145,7 @@ func TestReplayingAnUndoneImport(t *testing.T) {
 		s.importRows("bank:set", rows...)
 		return o
 	}
-	tell(t, []story{
+	runStories(t, []story{
 		{"keeps its duplicate out", func(s *scene) {
 			older := s.call("bank:bill", "b", "ann")
 			o := importTwice(s, prices...)
@@ -193,7 +193,7 @@ func TestReplayingAnUndoneImport(t *testing.T) {
 }
 
 func TestAdviceForARunOfAJob(t *testing.T) {
-	tell(t, []story{
+	runStories(t, []story{
 		{"tells its cause from its start", func(s *scene) {
 			s.deploy("job.lua", `
 local Job = object "job"

@@ -31,7 +31,7 @@ func TestImportOfOneIndex(t *testing.T) {
 		bad = s.importRows("bank:set", []any{"test", 0}, []any{"demo", 0})[1]
 		return bad, s.importRows("bank:add", []any{"test", 1}, []any{"ann", 2}, []any{"bob", 4})[0]
 	}
-	tell(t, []story{
+	runStories(t, []story{
 		{"is printed for a block under a bare --import", func(s *scene) {
 			bad, _ := importBoth(s)
 			o := s.accepting(bad)

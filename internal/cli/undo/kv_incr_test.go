@@ -10,7 +10,7 @@ import (
 
 // The result of kv:incr depends on what it finds, so it is no setter: a caller may have acted on that number.
 func TestUndoAmongIncrements(t *testing.T) {
-	tell(t, []story{
+	runStories(t, []story{
 		{"a later sum needs consent", func(s *scene) {
 			cluster.DeployBuiltins(s.t, s.client, "kv")
 			s.call("kv:incr", "hits", 5)
@@ -61,7 +61,7 @@ func TestAdviceForKeysOfKV(t *testing.T) {
 		cluster.DeployBuiltins(s.t, s.client, "kv")
 		s.deploy("orders.lua", orders)
 	}
-	tell(t, []story{
+	runStories(t, []story{
 		{"a method takes its ids from kv", func(s *scene) {
 			deploy(s)
 			o := s.accepting(s.call("orders:place", "stray"))

@@ -26,7 +26,7 @@ func allocatedBy(run func()) uint64 {
 
 func TestLargeRepairs(t *testing.T) {
 	effort.Long(t)
-	tell(t, []story{
+	runStories(t, []story{
 		{"one value that no entry can hold is refused before it is encoded", func(s *scene) {
 			s.storeMegabytes(64)
 			o := s.options(s.exec(`bank.large = nil`))

@@ -54,7 +54,7 @@ type story struct {
 	run  func(s *scene)
 }
 
-func tell(t *testing.T, stories []story) {
+func runStories(t *testing.T, stories []story) {
 	for _, story := range stories {
 		memnet.Run(t, story.name, func(t *testing.T) {
 			s := newScene(t, 1)
@@ -66,7 +66,7 @@ func tell(t *testing.T, stories []story) {
 
 func TestLaterCalls(t *testing.T) {
 	effort.Long(t)
-	tell(t, []story{
+	runStories(t, []story{
 		{"keep their index, time, random numbers, caller and timer ids", func(s *scene) {
 			bad := s.call("bank:later", "x", 500, "add", "ann", 5)
 			_, err := s.client.As("carl").Call(s.t.Context(), "bank", "stamp", "s")
@@ -199,7 +199,7 @@ func TestLaterCalls(t *testing.T) {
 
 func TestTimers(t *testing.T) {
 	effort.Long(t)
-	tell(t, []story{
+	runStories(t, []story{
 		{"of the mistake are undone, or cancelled", func(s *scene) {
 			bad := s.exec(`bank:later("a", 1, "add", "ann", 5) bank:later("b", 50, "add", "ann", 70) bank:later("c", 1, "spend", "bob", 9999)`)
 			s.call("bank:later", "d", 1, "add", "ann", 1)
@@ -348,7 +348,7 @@ func TestKeep(t *testing.T) {
 		o.Keep = keep(paths...)
 		return o
 	}
-	tell(t, []story{
+	runStories(t, []story{
 		{"leaves a path as it is", func(s *scene) {
 			bad := s.call("bank:add", "ann", 500)
 			s.call("bank:bill", "b", "ann")
@@ -397,7 +397,7 @@ function Shop.replicated:sell() self.total = self.total + self.price * %s end`, 
 		o.Fix = fix
 		return o
 	}
-	tell(t, []story{
+	runStories(t, []story{
 		{"are replaced by their fix, with their migration", func(s *scene) {
 			s.deploy("shop.lua", shop(1, "0", "1"))
 			bad := s.deploy("shop.lua", shop(2, "math.floor(self.price) * 100", "10"))
@@ -461,7 +461,7 @@ function Shop:migrate(from, step) if (step or 0) < 3 then return (step or 0) + 1
 }
 
 func TestMistakes(t *testing.T) {
-	tell(t, []story{
+	runStories(t, []story{
 		{"of other kinds are refused", func(s *scene) {
 			s.expectRefusal(s.options(s.mustSend(command.AppendCreate(nil, 0, 0, "other", "bank"))), "syncsh drop")
 			s.expectRefusal(s.options(s.mustSend(command.AppendDrop(nil, 0, 0, "other"))), "syncsh load --at")
@@ -522,7 +522,7 @@ func TestMistakes(t *testing.T) {
 }
 
 func TestValues(t *testing.T) {
-	tell(t, []story{
+	runStories(t, []story{
 		{"of every kind return, under every kind of key", func(s *scene) {
 			s.exec(`bank.odd = {0/0, 1/0, "\255", [true] = {}, [false] = false, [1.5] = {{{1}}}, [10] = 2, [""] = 3}`)
 			s.mustUndo(s.options(s.exec("bank.odd = {1, [true] = 1, [7] = {}, x = 0/0}")))

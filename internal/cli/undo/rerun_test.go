@@ -71,7 +71,7 @@ func (s *scene) expectPaid(items string) {
 
 func TestRerunOfOneCall(t *testing.T) {
 	effort.Long(t)
-	tell(t, []story{
+	runStories(t, []story{
 		{"is offered for each call that was done already, however it said so", func(s *scene) {
 			const paid = "abcdefghijklmnopqrstuv"
 			o := s.payByMistake(paid + "wyz")

@@ -30,7 +30,7 @@ func (s *scene) selecting(from, to uint64, by, method string) Options {
 }
 
 func TestRanges(t *testing.T) {
-	tell(t, []story{
+	runStories(t, []story{
 		{"include both ends, and match names exactly", func(s *scene) {
 			s.must(s.client.Create(s.t.Context(), "branch", "bank"))
 			s.callAs("job", "bank:spend", "ann", 1)
@@ -124,7 +124,7 @@ func TestRanges(t *testing.T) {
 
 // Among several indexes, failed calls are skipped. So is a retry, but only if the call that ran is named too.
 func TestSeveralIndexes(t *testing.T) {
-	tell(t, []story{{"with a failure and a retry", func(s *scene) {
+	runStories(t, []story{{"with a failure and a retry", func(s *scene) {
 		bad, failed := s.call("bank:add", "ann", 500), s.failingCall("bank:spend", "ann", 9999)
 		opened, err := s.client.Exec(s.t.Context(), client.OpPropose, client.Linearizable, command.AppendOpen(nil))
 		s.must(err)

@@ -24,7 +24,7 @@ func TestUndoAmongExpiringKeys(t *testing.T) {
 		s.expect("kv.count + table.size(kv.data)", "0")
 		s.expect("kv.timer == nil", "true")
 	}
-	tell(t, []story{
+	runStories(t, []story{
 		{"a mistake in another object", func(s *scene) {
 			s.deploy(kv.Name, kv.Source)
 			bad := s.call("bank:later", "x", 500, "add", "ann", 5)

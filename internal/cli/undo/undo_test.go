@@ -174,7 +174,7 @@ func TestCallAfterTheReport(t *testing.T) {
 		o.Out = afterPlan(func() { s.call(method, "ann", n) })
 		return s.undo(o)
 	}
-	tell(t, []story{
+	runStories(t, []story{
 		{"survives", func(s *scene) {
 			_, err := racing(s, "bank:spend", 100)
 			s.must(err)
@@ -299,7 +299,7 @@ func TestMirrorSeesOneChange(t *testing.T) {
 
 func TestUnusableHistory(t *testing.T) {
 	effort.Long(t)
-	tell(t, []story{
+	runStories(t, []story{
 		{"of another cluster", func(s *scene) {
 			o := s.options(s.call("bank:add", "ann", 500))
 			o.FS = newScene(s.t, 1).Configs[0].FS
@@ -353,7 +353,7 @@ func TestUnusableHistory(t *testing.T) {
 // The command stops when memory is short: at once if the state can't fit twice, and otherwise when the
 // reserve is reached.
 func TestShortOfMemory(t *testing.T) {
-	tell(t, []story{
+	runStories(t, []story{
 		{"from the start", func(s *scene) {
 			s.exec(`bank.large = string.rep("x", 4e6)`)
 			o := s.options(s.call("bank:add", "ann", 500))

@@ -35,7 +35,9 @@ func jsonLines(o client.WatchOptions, e client.WatchEvent) (lines []jsonLine, er
 	case client.WatchLagged:
 		return []jsonLine{line}, nil
 	case client.WatchEmitted:
-		line.Number, line.Object, line.Topic = e.Event.Seq, e.Event.Object, e.Event.Topic
+		line.Number = e.Event.Seq
+		line.Object = e.Event.Object
+		line.Topic = e.Event.Topic
 		line.Values, err = jsonList(e.Event.Values)
 		return []jsonLine{line}, err
 	case client.WatchResult:
@@ -69,7 +71,9 @@ func (l *jsonLine) setResult(e client.WatchEvent) (err error) {
 		l.Values = append([]json.RawMessage{}, values...) // an empty list, unlike nil, is not omitted
 		return err
 	}
-	l.Kind, l.Code, l.Message = "failed", e.Err.Code.String(), e.Err.Message
+	l.Kind = "failed"
+	l.Code = e.Err.Code.String()
+	l.Message = e.Err.Message
 	if e.Err.Value != nil {
 		l.Value, err = jsonvalue.Append(nil, e.Err.Value)
 	}

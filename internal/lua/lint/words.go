@@ -180,7 +180,8 @@ func onlyInstances(source string) bool {
 			value = local.Exprs[0]
 		}
 		w := newWords()
-		if w.note(value); len(w.Instances) == 0 {
+		w.note(value)
+		if len(w.Instances) == 0 {
 			return false
 		}
 	}

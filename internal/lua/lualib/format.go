@@ -85,7 +85,11 @@ func parseSpec(s string) (sp spec, n int, err error) {
 		return sp, n, errFormatFlags
 	}
 	has := func(flag string) bool { return strings.Contains(s[:n], flag) }
-	sp.minus, sp.plus, sp.space, sp.alt, sp.zero = has("-"), has("+"), has(" "), has("#"), has("0")
+	sp.minus = has("-")
+	sp.plus = has("+")
+	sp.space = has(" ")
+	sp.alt = has("#")
+	sp.zero = has("0")
 	sp.precision = -1
 	n, sp.width = twoDigits(s, n)
 	if n < len(s) && s[n] == '.' {

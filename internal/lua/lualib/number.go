@@ -129,7 +129,9 @@ const (
 // for its length. The charge does not depend on whether strconv can use a fast path. A
 // number near 1 with up to 17 digits costs at most one step.
 func DecimalSteps(s string) int {
-	digits, point, exponent := 0, 0, 0
+	digits := 0
+	point := 0
+	exponent := 0
 	fraction := false
 	for i := 0; i < len(s); i++ {
 		switch c := s[i]; {

@@ -109,16 +109,22 @@ func reduce(x float64) (r dd, quadrant int) {
 		carry = hi + c
 	}
 	quadrant = int(p[0] >> 62)
-	f0, f1, f2 := p[0]<<2|p[1]>>62, p[1]<<2|p[2]>>62, p[2]<<2|p[3]>>62
+	f0 := p[0]<<2 | p[1]>>62
+	f1 := p[1]<<2 | p[2]>>62
+	f2 := p[2]<<2 | p[3]>>62
 	negative := f0>>63 != 0
 	if negative {
 		quadrant = (quadrant + 1) & 3
-		f0, f1, f2 = ^f0, ^f1, ^f2
+		f0 = ^f0
+		f1 = ^f1
+		f2 = ^f2
 	}
 	// Shift out the fraction's leading zeros, to keep 106 significant bits.
 	exp := 0
 	if f0 == 0 {
-		f0, f1, f2 = f1, f2, 0
+		f0 = f1
+		f1 = f2
+		f2 = 0
 		exp = -64
 	}
 	n := uint(bits.LeadingZeros64(f0))

@@ -31,7 +31,8 @@ func TestManyClasses(t *testing.T) {
 func TestManyDeclarations(t *testing.T) {
 	source := strings.Repeat("---@class C\n---@field next C\n", 5000)
 	r := newResolver(readProject([]command.Script{{Name: "a.lua", Source: source}, {Name: "b.lua", Source: source}}))
-	if r.same(r.scopeOf(r.scripts[0]), r.scopeOf(r.scripts[1]), "C", map[meaning]bool{}); r.lookups > 2*lookupsMax {
+	r.same(r.scopeOf(r.scripts[0]), r.scopeOf(r.scripts[1]), "C", map[meaning]bool{})
+	if r.lookups > 2*lookupsMax {
 		t.Errorf("%d lookups", r.lookups)
 	}
 }

@@ -154,7 +154,8 @@ func (l *linker) key(home *scope, name string, arguments []argument) string {
 	}
 	known := l.variants[name]
 	for _, v := range known {
-		if l.lookups++; len(v.arguments) == len(arguments) && l.spend(size) && slices.EqualFunc(v.arguments, arguments, sameArgument) && l.same(v.home, home, name, map[meaning]bool{}) {
+		l.lookups++
+		if len(v.arguments) == len(arguments) && l.spend(size) && slices.EqualFunc(v.arguments, arguments, sameArgument) && l.same(v.home, home, name, map[meaning]bool{}) {
 			return v.key
 		}
 	}
@@ -259,7 +260,8 @@ func (l *linker) inherit(c *class, home *scope, name string, arguments []argumen
 				if first := c.from[f.Name]; c.owner[f.Name] == name && first.text != member.text {
 					l.note("field '%s' of %s is declared twice", f.Name, name)
 				}
-				if f.Type = l.link(home, f.Type, bound); l.add(c, f) {
+				f.Type = l.link(home, f.Type, bound)
+				if l.add(c, f) {
 					c.from[f.Name], c.owner[f.Name] = member, name
 				}
 			}

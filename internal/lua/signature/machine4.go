@@ -26,7 +26,9 @@ func ReadMachine4(scripts []command.Script) (*Machine4, error) {
 
 // declarations checks the annotations in a run that are, or resemble, a declaration.
 func (s *Machine4) declarations(in *script, r *run) {
-	c, parameters, hasClass := &s.checker, r.typeParameters(), r.hasClass()
+	c := &s.checker
+	parameters := r.typeParameters()
+	hasClass := r.hasClass()
 	for _, a := range r.all() {
 		switch {
 		case a.miss: // ordinary comments may use other tools' tags, except in a class
@@ -141,7 +143,8 @@ func (c *checker) indexMethods(functions []Method) methodIndex {
 			index.lines[f.Script] = append(index.lines[f.Script], f.Line)
 		}
 		if f.Kind != 0 && f.Kind != command.Local && f.Strict {
-			if index.names[f.Name] = true; !c.names(f.Script, f.Line, f.Name) {
+			index.names[f.Name] = true
+			if !c.names(f.Script, f.Line, f.Name) {
 				index.indirect[f.Name] = true
 			}
 		}

@@ -72,7 +72,8 @@ func (r *resolver) declarations(in *scope, name string) (list []*declaration) {
 func (r *resolver) home(in *scope, name string) *scope {
 	all := r.declared[name]
 	for _, d := range all {
-		if r.lookups++; in.has[d.script.index] {
+		r.lookups++
+		if in.has[d.script.index] {
 			return in
 		}
 	}

@@ -78,7 +78,9 @@ func readProject(sources []command.Script) *project {
 	p := &project{byName: map[string]*script{}, declared: map[string][]*declaration{}, names: make([][]string, len(sources))}
 	for i, source := range sources {
 		s := readScript(source)
-		s.index, p.scripts, p.byName[s.name] = i, append(p.scripts, s), s
+		s.index = i
+		p.scripts = append(p.scripts, s)
+		p.byName[s.name] = s
 		for _, r := range s.runs {
 			p.declare(s, r)
 		}
@@ -130,7 +132,8 @@ func (p *project) declare(s *script, r *run) {
 		case a.name != "":
 			d := &declaration{annotation: a, script: s}
 			p.declared[a.name], p.names[s.index] = append(p.declared[a.name], d), append(p.names[s.index], a.name)
-			if class = nil; a.tag == "class" {
+			class = nil
+			if a.tag == "class" {
 				class = d
 			}
 		case a.tag != "field":

@@ -155,7 +155,8 @@ func (f Field) param() string {
 }
 
 func (f Field) value() string {
-	switch text := f.Type.String(); {
+	text := f.Type.String()
+	switch {
 	case f.Name == "...":
 		return "..." + text
 	case !f.Optional || f.Type.Kind == Any:

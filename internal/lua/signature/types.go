@@ -163,7 +163,8 @@ func narrowed(record Type) Type {
 		if f.Key != any(float64(i+1)) || len(record.Of) > 0 {
 			return anyTable(record)
 		}
-		if each[i] = f.Type; f.Optional {
+		each[i] = f.Type
+		if f.Optional {
 			each[i] = union([]Type{f.Type, {Kind: Nil}})
 		}
 	}

@@ -82,7 +82,8 @@ func (p *Past) beside(ctx context.Context, t *tally, scripts []command.Script, f
 	}
 	real := map[uint64]luafsm.Outcome{} // original outcomes in the current entry, by index
 	m.Observe(func(index uint64, cmd []byte, _ *luafsm.Outcome, was luafsm.Outcome) {
-		if was.Result = bytes.Clone(was.Result); second.machine == nil || postponed(was) {
+		was.Result = bytes.Clone(was.Result)
+		if second.machine == nil || postponed(was) {
 			compare(index, cmd, nil, was)
 		}
 		real[index] = was
@@ -227,7 +228,8 @@ func redeployed(e raft.Entry, scripts []command.Script, real map[uint64]luafsm.O
 					c.Scripts[at] = scripts[k]
 				}
 			}
-			if cmd = command.AppendDeploy(nil, 0, 0, c.Scripts); c.Kind == command.Startup {
+			cmd = command.AppendDeploy(nil, 0, 0, c.Scripts)
+			if c.Kind == command.Startup {
 				cmd = command.AppendStartup(nil, c.Node, c.Scripts)
 			}
 		}

@@ -117,8 +117,11 @@ func (p *Past) changes(ctx context.Context, object string, path []lua.LValue, to
 		}
 		if next != nil {
 			p.compare(from, m, *next)
-		} else if p.Migrating = migrating; migrating {
-			unfinished(settled, to)
+		} else {
+			p.Migrating = migrating
+			if migrating {
+				unfinished(settled, to)
+			}
 		}
 		slices.Reverse(here)
 		found = append(found, here...)

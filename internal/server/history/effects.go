@@ -55,7 +55,8 @@ func timersOf(timers []command.TimerSet, timed map[string]bool) effects {
 func timersSet(m *luafsm.Machine, last int64) map[string]int {
 	set := map[string]int{}
 	for _, id := range m.TimerIDs() {
-		if t, _ := m.Timer(id); id > last {
+		t, _ := m.Timer(id)
+		if id > last {
 			set[t.Object]++
 		}
 	}
@@ -85,7 +86,8 @@ func (f *firing) run(each func(t command.TimerSet, failure []byte) error) (block
 	})
 	due, position := int64(0), 0 // among the timers with that due time
 	for _, t := range pendingTimers(f.machine) {
-		if position++; t.Due != due {
+		position++
+		if t.Due != due {
 			due, position = t.Due, 0
 		}
 		f.effects.add(timerGroup(t), fmt.Sprint(t.Due, position, t.Args))

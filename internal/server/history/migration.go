@@ -81,7 +81,10 @@ type migrated struct {
 
 // migrate deploys the scripts on m. It returns nil if that neither migrates nor creates an object.
 func (p *Past) migrate(ctx context.Context, m *luafsm.Machine, scripts []command.Script) (*migrated, error) {
-	before, oldInit, timers, newest := m.Publish(), m.InitFields(), m.TimerIDs(), m.NewestTimer()
+	before := m.Publish()
+	oldInit := m.InitFields()
+	timers := m.TimerIDs()
+	newest := m.NewestTimer()
 	old, err := NewNode("", before, nil).Describe(ctx)
 	if err != nil {
 		return nil, err

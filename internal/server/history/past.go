@@ -32,15 +32,15 @@ type Past struct {
 	// 1,000 steps, 10,000 and so on. Nothing limits their number.
 	LongMigration func(steps int)
 
-	files   *persist.Past
-	last    raft.Index // last index in the log
-	sure    raft.Index // highest index known to be committed
-	ended   raft.Index // where the log ends, if that is before the newest snapshot; otherwise 0
-	whole   bool       // the log starts at index 1
-	machine luafsm.Options
-	at      raft.SnapshotMeta // term and configuration of the latest replay
-	total   uint64            // indexes to replay
-	done    uint64
+	files     *persist.Past
+	last      raft.Index // last index in the log
+	committed raft.Index // highest index known to be committed
+	ended     raft.Index // where the log ends, if that is before the newest snapshot; otherwise 0
+	whole     bool       // the log starts at index 1
+	machine   luafsm.Options
+	at        raft.SnapshotMeta // term and configuration of the latest replay
+	total     uint64            // indexes to replay
+	done      uint64
 
 	diverged []persist.Divergence // where the node's own snapshots may be wrong
 }
@@ -75,7 +75,7 @@ func Open(path string, f persist.FS) (*Past, error) {
 	}
 	if n := len(files.Snapshots); n > 0 {
 		p.last = files.Snapshots[n-1].Index
-		p.sure = p.last
+		p.committed = p.last
 	}
 	if starts := files.Starts(); len(starts) > 0 && starts[0] == 0 {
 		err = files.Entries(0, func(e raft.Entry, _ bool) error {
@@ -87,8 +87,9 @@ func Open(path string, f persist.FS) (*Past, error) {
 		}
 	}
 	err = files.Entries(p.last, func(e raft.Entry, committed bool) error {
-		if p.last = e.Index; committed {
-			p.sure = e.Index
+		p.last = e.Index
+		if committed {
+			p.committed = e.Index
 		}
 		return nil
 	})
@@ -114,7 +115,7 @@ func (p *Past) Cluster() string { return p.files.Identity.Cluster }
 
 // Last returns the last index in the log and the highest index known to be committed. The
 // commit index may lag, because a node saves it only along with later entries.
-func (p *Past) Last() (last, committed uint64) { return uint64(p.last), uint64(p.sure) }
+func (p *Past) Last() (last, committed uint64) { return uint64(p.last), uint64(p.committed) }
 
 // CheckEnd returns an error if the end of the log is lost. The index from Last is then not the
 // node's latest. Otherwise it returns the unfinished write that follows that index, or nil.

@@ -219,7 +219,8 @@ func TestTimeSkippedByLogClock(t *testing.T) {
 	const hour = 3_600_000
 	var jumps []uint64 // the last index before each jump
 	for i := range 1000 {
-		if index := w.commit(call("counter", "inc")); i%17 == 0 {
+		index := w.commit(call("counter", "inc"))
+		if i%17 == 0 {
 			jumps = append(jumps, index)
 			w.clock += hour
 		}

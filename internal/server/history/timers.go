@@ -105,7 +105,8 @@ type failureKind struct {
 func (r *PendingTimers) fire(ctx context.Context, f *firing, d *command.Description) (groups map[failureKind]*TimerFailure, failed map[uint64]*TimerFailure, err error) {
 	groups, failed = map[failureKind]*TimerFailure{}, map[uint64]*TimerFailure{}
 	r.Blocked, err = f.run(func(t command.TimerSet, failure []byte) error {
-		if r.Fired++; failure != nil {
+		r.Fired++
+		if failure != nil {
 			o, _ := d.Object(t.Object)
 			k := failureKind{timerMethod{cmp.Or(o.Prototype, t.Object), t.Method}, common(decode(failure))}
 			if groups[k] == nil {

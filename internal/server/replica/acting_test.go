@@ -27,7 +27,8 @@ func TestActingBeforeTheUpgrade(t *testing.T) {
 	} {
 		var response lastResponseReplier
 		o.r.Submit(&response, req)
-		if o.tickAsLeader(); !strings.Contains(string(response), "requires machine version 4") {
+		o.tickAsLeader()
+		if !strings.Contains(string(response), "requires machine version 4") {
 			t.Errorf("%v %q: %q", req.Op, req.Payload, response)
 		}
 	}

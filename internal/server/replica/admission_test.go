@@ -75,8 +75,11 @@ func (c *simulatedClient) Reply(id uint64, result []byte) {
 			c.deferred = append(c.deferred, id)
 		} else if res.Code == command.CodeTimeout {
 			c.timedOut = append(c.timedOut, id)
-		} else if c.rejected++; !res.Code.Repeatable() {
-			c.l.t.Fatalf("call %d: %+v", id, res)
+		} else {
+			c.rejected++
+			if !res.Code.Repeatable() {
+				c.l.t.Fatalf("call %d: %+v", id, res)
+			}
 		}
 	}
 	delete(c.sentAt, id)
@@ -212,7 +215,8 @@ func TestCheapCallsOvertakeAFlood(t *testing.T) {
 				t.Errorf("%d cheap calls were refused, the slowest took %v", lightClient.rejected, lightClient.slowest)
 			}
 			for _, f := range floodingClients {
-				if l.await(f); len(f.applied) != c.warmupCalls+c.calls || !slices.IsSorted(f.applied) {
+				l.await(f)
+				if len(f.applied) != c.warmupCalls+c.calls || !slices.IsSorted(f.applied) {
 					t.Fatalf("client %d had %d calls applied, in the order %v", f.session, len(f.applied), f.applied)
 				}
 			}
@@ -243,7 +247,8 @@ func TestPipelineIsAdmittedAtOnce(t *testing.T) {
 	c.call(1000, "inc", cheapCallTime, time.Minute)
 	l.await(c)
 	c.call(1000, "inc", cheapCallTime, time.Minute)
-	if l.advanceTime(0); len(l.works) != 1 || l.works[0].Entry.Span != 1000 || len(l.works[0].Runs) != 1 {
+	l.advanceTime(0)
+	if len(l.works) != 1 || l.works[0].Entry.Span != 1000 || len(l.works[0].Runs) != 1 {
 		t.Errorf("1000 calls became %d entries, %d are queued", len(l.works), l.r.admission.queued.count)
 	}
 }
@@ -266,7 +271,8 @@ func TestCallsOfAClientThatLeftAreDropped(t *testing.T) {
 	c := l.newClient(1)
 	c.call(1000, "heavy", expensiveCallTime, time.Minute)
 	c.disconnected = true
-	if l.await(c); len(c.applied) > 20 {
+	l.await(c)
+	if len(c.applied) > 20 {
 		t.Errorf("%d calls were applied", len(c.applied))
 	}
 	l.wantIdle()
@@ -314,7 +320,8 @@ func TestFullQueuesAdmitOtherClients(t *testing.T) {
 	flood, other := l.newClient(1), l.newClient(2)
 	flood.call(queuedCallsMax+100, "heavy", expensiveCallTime, time.Minute)
 	other.call(1, "heavy", expensiveCallTime, time.Minute)
-	if l.processOutput(); flood.rejected == 0 || other.rejected > 0 {
+	l.processOutput()
+	if flood.rejected == 0 || other.rejected > 0 {
 		t.Errorf("refused: %d calls of the flood, %d of the other client", flood.rejected, other.rejected)
 	}
 }
@@ -344,7 +351,8 @@ func BenchmarkAdmission(b *testing.B) {
 				calls = append(calls, command.AppendIn(nil, inc(), 1+i/16, i, 0))
 			}
 			for i := 0; b.Loop(); i++ {
-				if o.submit(0, 1000, calls[i%len(calls)]); i%len(calls) > 0 {
+				o.submit(0, 1000, calls[i%len(calls)])
+				if i%len(calls) > 0 {
 					continue
 				}
 				o.processOutput()

@@ -73,7 +73,8 @@ func TestNextChangeNeverHarms(t *testing.T) {
 		voters, up := 0, 0
 		for _, m := range r.members {
 			if m.Role == raft.Voter {
-				if voters++; m.downMs == 0 {
+				voters++
+				if m.downMs == 0 {
 					up++
 				}
 			}
@@ -85,7 +86,8 @@ func TestNextChangeNeverHarms(t *testing.T) {
 		r := roster{voters: 1 + rng.IntN(7), deadAfterMs: 5000, members: []standing{{Member: raft.Member{ID: 1, Role: raft.Voter}}}}
 		for i := range rng.IntN(9) {
 			m := standing{Member: raft.Member{ID: raft.ID(i + 2), Role: raft.Voter + raft.Role(rng.IntN(3)), Name: fmt.Sprint(rng.IntN(8))}}
-			if ms := rng.Int64N(10_000); rng.IntN(3) == 0 {
+			ms := rng.Int64N(10_000)
+			if rng.IntN(3) == 0 {
 				m.downMs, m.demotedMs = ms, rng.Int64N(2*removeAfterMs)
 			} else {
 				m.healthyMs = ms
@@ -199,11 +201,13 @@ func TestNamesakeReplacesAVoter(t *testing.T) {
 	c.changeSetting("autopilot", 0)
 	old.down = true
 	again := c.join("c", 3)
-	if c.wantMembers(5, "voters=1,2,3 learners=4", 3); !again.r.AwaitsVote() {
+	c.wantMembers(5, "voters=1,2,3 learners=4", 3)
+	if !again.r.AwaitsVote() {
 		t.Error("the new member does not wait for its vote")
 	}
 	c.changeSetting("autopilot", 1)
-	if c.wantMembers(1, "voters=1,2,4 removed=3", 3); again.r.AwaitsVote() {
+	c.wantMembers(1, "voters=1,2,4 removed=3", 3)
+	if again.r.AwaitsVote() {
 		t.Error("the new voter still waits for its vote")
 	}
 }
@@ -291,7 +295,8 @@ func TestDeadVoterIsDemotedThenRemoved(t *testing.T) {
 	// The demoted member comes back with its data. It must remain a learner, available to replace a
 	// voter later.
 	c.member(3).start(raft.Configuration{})
-	if c.wantMembers(3, "voters=1,2,4 learners=3", 3); c.leader().r.Applied().Autopilot.Demoted != "" {
+	c.wantMembers(3, "voters=1,2,4 learners=3", 3)
+	if c.leader().r.Applied().Autopilot.Demoted != "" {
 		t.Error("the demotion is still recorded")
 	}
 	c.member(2).down = true

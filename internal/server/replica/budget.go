@@ -37,8 +37,15 @@ func NewBudget(memory int64, d Durability) Budget {
 	if d == Memory { // shrink the shares that only affect throughput, to fit a snapshot
 		b.Snapshots, flexible = 27*percent, percent/2
 	}
-	b.Requests, b.Responses, b.Watches, b.Queries = 4*percent, 4*percent, 3*percent, 6*percent
-	b.Connections, b.Log, b.Versions, b.Queues, b.Peers = 10*flexible, 9*flexible, 5*flexible, 4*flexible, 3*flexible
+	b.Requests = 4 * percent
+	b.Responses = 4 * percent
+	b.Watches = 3 * percent
+	b.Queries = 6 * percent
+	b.Connections = 10 * flexible
+	b.Log = 9 * flexible
+	b.Versions = 5 * flexible
+	b.Queues = 4 * flexible
+	b.Peers = 3 * flexible
 	b.Descriptions = flexible
 	return b
 }

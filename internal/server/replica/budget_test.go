@@ -18,11 +18,13 @@ func TestFullLogWaitsForItsSnapshot(t *testing.T) {
 	o.r.budget.Log, o.r.dumping, o.r.unapplied = 1, true, 0
 	last := o.r.Status().LastIndex
 	o.call(2)
-	if o.processOutput(); o.r.Status().LastIndex != last {
+	o.processOutput()
+	if o.r.Status().LastIndex != last {
 		t.Fatal("the leader's log grows")
 	}
 	o.r.Dumped(raft.SnapshotMeta{}, nil)
-	if o.processOutput(); o.r.Status().LastIndex == last {
+	o.processOutput()
+	if o.r.Status().LastIndex == last {
 		t.Fatal("the call still waits after the snapshot")
 	}
 
@@ -34,10 +36,12 @@ func TestFullLogWaitsForItsSnapshot(t *testing.T) {
 		o.step(raft.Message{Kind: raft.MsgAppend, From: 2, Term: e.Term, LogIndex: 1, LogTerm: 1, Entries: []raft.Entry{e}})
 		return o.r.Status().LastIndex == 2
 	}
-	if o.r.Dumped(raft.SnapshotMeta{}, errors.New("no space")); takes() {
+	o.r.Dumped(raft.SnapshotMeta{}, errors.New("no space"))
+	if takes() {
 		t.Error("a follower's log grows although its snapshots fail")
 	}
-	if o.r.Dumped(raft.SnapshotMeta{}, nil); !takes() {
+	o.r.Dumped(raft.SnapshotMeta{}, nil)
+	if !takes() {
 		t.Error("a follower takes no entries after its snapshot")
 	}
 }

@@ -13,7 +13,8 @@ func (d *snapshotLeader) callsUntilSnapshot(perCall time.Duration) int {
 	d.t.Helper()
 	for n := 1; n < 1000; n++ {
 		d.r.Done(Done{Applied: d.r.Applied(), ApplyNs: int64(perCall)})
-		if d.call(); slices.ContainsFunc(d.works, func(w Work) bool { return w.Kind == WorkDump }) {
+		d.call()
+		if slices.ContainsFunc(d.works, func(w Work) bool { return w.Kind == WorkDump }) {
 			return n
 		}
 	}

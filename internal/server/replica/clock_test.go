@@ -62,7 +62,8 @@ func TestOneWrongClock(t *testing.T) {
 			c.member(2).campaign()
 			wantRight("after a night")
 			c.member(skewedMember).clockSkewMs = 0
-			if c.logClockErrorMs(); c.leader().r.ClockSkew() != "" {
+			c.logClockErrorMs()
+			if c.leader().r.ClockSkew() != "" {
 				t.Errorf("the alarm stays: %s", c.leader().r.ClockSkew())
 			}
 		}
@@ -90,7 +91,8 @@ func TestCallsWaitForTheJump(t *testing.T) {
 	for name, endWait := range map[string]func(*testReplica){
 		"a report": func(o *testReplica) { o.deliverClockReport(2, o.now) },
 		"a wrong clock first": func(o *testReplica) {
-			if o.deliverClockReport(2, o.now-yearMs); o.r.admission.queued.count != 1 {
+			o.deliverClockReport(2, o.now-yearMs)
+			if o.r.admission.queued.count != 1 {
 				t.Error("the call did not wait for the third clock")
 			}
 			o.deliverClockReport(3, o.now)
@@ -105,7 +107,8 @@ func TestCallsWaitForTheJump(t *testing.T) {
 		o.winElectionWithoutClock()
 		o.ackAll(2)
 		before := o.r.Status().LastIndex
-		if o.call(1); o.r.Status().LastIndex != before || o.r.admission.queued.count != 1 {
+		o.call(1)
+		if o.r.Status().LastIndex != before || o.r.admission.queued.count != 1 {
 			t.Errorf("%s: the call did not wait", name)
 		}
 		endWait(o)
@@ -244,7 +247,8 @@ func TestNewLeaderWithLateReports(t *testing.T) {
 		before := o.r.Commit()
 		o.ackAll(2)
 		o.leadFor(delayMs)
-		if o.deliverLateReports(delayMs, before); !o.r.clocks.unsure {
+		o.deliverLateReports(delayMs, before)
+		if !o.r.clocks.unsure {
 			t.Errorf("delay %d ms: calls are admitted on reports of unknown age", delayMs)
 		}
 		o.deliverLateReports(delayMs, o.r.Commit())
@@ -287,7 +291,8 @@ func TestMajoritySlowsTheLogClock(t *testing.T) {
 func TestAlarmForALogClockThatIsAhead(t *testing.T) {
 	o := newTestReplica(t, 1)
 	o.now -= yearMs
-	if o.tickN(observeTicks); o.r.ClockSkew() != "the log clock is 365 days ahead" {
+	o.tickN(observeTicks)
+	if o.r.ClockSkew() != "the log clock is 365 days ahead" {
 		t.Errorf("the alarm is %q", o.r.ClockSkew())
 	}
 }

@@ -234,7 +234,10 @@ type runTimer struct {
 }
 
 func (t *runTimer) start(m *luafsm.Machine, runs []Run) {
-	if t.machine, t.runs, t.done = m, runs, 0; len(runs) > 0 {
+	t.machine = m
+	t.runs = runs
+	t.done = 0
+	if len(runs) > 0 {
 		t.stopwatch(0, m.Charged())
 	}
 }

@@ -53,7 +53,8 @@ func TestPipelineKeepsItsOrder(t *testing.T) {
 		c.call(500, "heavy", expensiveCallTime, 2*time.Second)
 		for len(l.works) > 0 || len(l.r.pending) > 0 || len(l.r.open) > 0 || l.r.admission.queued.count > 0 {
 			l.applyNextEntry()
-			if late := c.deferred; clientRetries {
+			late := c.deferred
+			if clientRetries {
 				c.deferred = nil
 				for _, id := range slices.Backward(late) {
 					c.send(id, "heavy", expensiveCallTime, 2*time.Second)
@@ -80,7 +81,8 @@ func TestQueuePausesForARetry(t *testing.T) {
 		}
 		deferredAt := l.elapsed
 		other.call(10, "heavy", expensiveCallTime, time.Minute)
-		if l.await(other); len(c.sentAt) != 1 || len(other.applied) != 10 {
+		l.await(other)
+		if len(c.sentAt) != 1 || len(other.applied) != 10 {
 			t.Fatalf("%d calls wait behind the deferred ones; %d of another client ran", len(c.sentAt), len(other.applied))
 		}
 		if givesUp {
@@ -123,7 +125,8 @@ func TestEarlyRetryNeedsNoPlace(t *testing.T) {
 	c.send(100, "heavy", expensiveCallTime, time.Minute)
 	c.acked = 99
 	c.call(1, "heavy", expensiveCallTime, time.Minute)
-	if l.drain(); l.elapsed > retryGraceMs*time.Millisecond || !slices.Contains(c.deferred, 100) || !slices.Contains(c.applied, 100) {
+	l.drain()
+	if l.elapsed > retryGraceMs*time.Millisecond || !slices.Contains(c.deferred, 100) || !slices.Contains(c.applied, 100) {
 		t.Errorf("after %v, these calls were deferred: %v; these ran: %v", l.elapsed, c.deferred, c.applied)
 	}
 	l.wantIdle()

@@ -48,13 +48,13 @@ type Consistency struct {
 
 // digestCheck is one comparison of the members' digests at an index.
 type digestCheck struct {
-	index raft.Index
-	own   [16]byte
-	known bool // this member's digest is known
-	asked bool // this member's digest was requested from the applier
-	tell  bool // the leader has requested this member's digest
-	heard []digestVote
-	age   int // in rounds of digestTicks
+	index     raft.Index
+	own       [16]byte
+	known     bool // this member's digest is known
+	asked     bool // this member's digest was requested from the applier
+	requested bool // the leader has requested this member's digest
+	heard     []digestVote
+	age       int // in rounds of digestTicks
 }
 
 type digestVote struct {
@@ -155,7 +155,7 @@ func (r *Replica) stepDigest(from raft.ID, d *wire.Digest) {
 		x.heard = slices.Insert(x.heard, k, digestVote{from, d.Sum})
 	}
 	if fromLeader {
-		x.tell = true
+		x.requested = true
 		if x.known {
 			r.tellDigest(x)
 		}
@@ -166,7 +166,7 @@ func (r *Replica) stepDigest(from raft.ID, d *wire.Digest) {
 
 // lookUp requests the local digest, once the applier has been given the entry at x.index.
 func (r *Replica) lookUp(x *digestCheck) {
-	if x.tell && !x.known && !x.asked && x.index <= r.emitted {
+	if x.requested && !x.known && !x.asked && x.index <= r.emitted {
 		x.asked = true
 		r.out.Work = append(r.out.Work, Work{Kind: WorkDigest, Meta: raft.SnapshotMeta{Index: x.index}})
 	}
@@ -187,7 +187,7 @@ func (r *Replica) digestsDone(own []Digest) {
 		}
 		x.asked = false
 		if !d.Found {
-			x.tell = false
+			x.requested = false
 			continue
 		}
 		x.own, x.known = d.Sum, true
@@ -204,7 +204,7 @@ func (r *Replica) tellDigest(x *digestCheck) {
 	}
 	for _, m := range config.Members {
 		if m.ID != r.cfg.Self.ID {
-			r.tell(m.ID, wire.PeerMessage{Digest: &wire.Digest{Index: x.index, Sum: x.own}})
+			r.sendToPeer(m.ID, wire.PeerMessage{Digest: &wire.Digest{Index: x.index, Sum: x.own}})
 		}
 	}
 }
@@ -276,7 +276,9 @@ func (r *Replica) undecided(x *digestCheck) {
 // diverge takes this member out of service, because a majority has a different digest.
 func (r *Replica) diverge(x *digestCheck, majority [16]byte) {
 	c := &r.consistency
-	c.diverged, c.split, c.transferIn = true, 0, 0
+	c.diverged = true
+	c.split = 0
+	c.transferIn = 0
 	c.count++
 	after := max(c.restored, min(c.agreed, x.index-1))
 	c.last = Divergence{After: after, At: x.index, Own: x.own, Majority: majority}
@@ -375,7 +377,9 @@ func (r *Replica) withhold(tickets []Ticket) []Ticket {
 // replaced resets the comparisons after a snapshot at index i was installed.
 func (r *Replica) replaced(i raft.Index) {
 	c := &r.consistency
-	c.checks, c.floor, c.restored = nil, 0, i
+	c.checks = nil
+	c.floor = 0
+	c.restored = i
 	if c.agreed > i { // the later entries will be applied again
 		c.agreed = i
 	}

@@ -235,7 +235,8 @@ func TestRestartDiverged(t *testing.T) {
 	c.inc(1)
 	c.request(3, wire.Request{Op: wire.OpSnapshot})
 	delayedSnapshots := m.pendingSnapshots
-	if m.pendingSnapshots = nil; len(delayedSnapshots) != 1 {
+	m.pendingSnapshots = nil
+	if len(delayedSnapshots) != 1 {
 		t.Fatal("no dump")
 	}
 	c.tickN(2 * digestTicks)
@@ -394,7 +395,8 @@ func TestRandomDivergence(t *testing.T) {
 			healed += m.r.Consistency().Count
 		}
 	}
-	if t.Logf("%d divergences", healed); healed < 10 {
+	t.Logf("%d divergences", healed)
+	if healed < 10 {
 		t.Errorf("only %d divergences", healed)
 	}
 }

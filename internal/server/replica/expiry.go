@@ -123,7 +123,7 @@ func (r *Replica) requestEntry() {
 		return
 	}
 	if e.requestAt != 0 {
-		r.tell(r.Leader(), wire.PeerMessage{Forward: &wire.Request{Op: wire.OpPropose, Payload: tickCommand}})
+		r.sendToPeer(r.Leader(), wire.PeerMessage{Forward: &wire.Request{Op: wire.OpPropose, Payload: tickCommand}})
 	}
 	e.requestAt = r.Clock() + r.cfg.PeriodMs/requestsPerPeriod
 }

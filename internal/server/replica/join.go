@@ -58,7 +58,7 @@ func (r *Replica) join(from raft.ID, m raft.Member) error {
 		}
 	}
 	if config.Full() && len(change.Remove) == 0 && !r.makeRoom(&change) {
-		r.tell(from, wire.PeerMessage{JoinRefused: &wire.JoinRefused{}})
+		r.sendToPeer(from, wire.PeerMessage{JoinRefused: &wire.JoinRefused{}})
 		return ErrClusterFull
 	}
 	_, _, err := r.raft.ProposeConfig(change)
@@ -74,7 +74,7 @@ func (r *Replica) join(from raft.ID, m raft.Member) error {
 // a leader misses while it waits for its disk.
 func (r *Replica) defendName(owner raft.Member, against raft.ID) {
 	if owner.ID == r.cfg.Self.ID || r.contested[owner.ID] {
-		r.tell(against, wire.PeerMessage{JoinRefused: &wire.JoinRefused{By: owner.ID, Addr: owner.Addr}})
+		r.sendToPeer(against, wire.PeerMessage{JoinRefused: &wire.JoinRefused{By: owner.ID, Addr: owner.Addr}})
 	}
 	r.contested[owner.ID] = false
 	config := r.raft.Configuration()

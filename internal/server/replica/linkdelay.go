@@ -53,7 +53,7 @@ func (r *Replica) probeLink() {
 	r.nextForward++
 	d.sentAt = r.Clock()
 	d.probes = append(d.probes[:min(len(d.probes), probesMax-1)], probe{r.nextForward, d.sentAt})
-	r.tell(r.Leader(), wire.PeerMessage{Forward: &wire.Request{ID: r.nextForward, Op: wire.OpStatus}})
+	r.sendToPeer(r.Leader(), wire.PeerMessage{Forward: &wire.Request{ID: r.nextForward, Op: wire.OpStatus}})
 }
 
 // probeAnswered handles a response from the leader that may belong to a probe.

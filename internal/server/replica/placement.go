@@ -84,7 +84,9 @@ func (r *Replica) placeLeader() {
 			failures += l.count
 		}
 		if left := o.healthyAt + placeAfterMs<<min(failures, placeDoublingsMax) - r.ran; left <= placeSoonMs {
-			best, priority, wait = m, o.Priority, left
+			best = m
+			priority = o.Priority
+			wait = left
 		}
 	}
 	if best.ID == 0 || wait > 0 || r.raft.Transfer(best.ID) != nil {

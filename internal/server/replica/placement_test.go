@@ -29,7 +29,8 @@ func TestLeadershipMovesToTheHighestPriority(t *testing.T) {
 	}
 	term := c.leader().r.Term()
 	c.ticksUntilLeader(3)
-	if c.tickN(30 * ticksPerSecond); c.leader().id != 3 || c.leader().r.Term() != term+1 {
+	c.tickN(30 * ticksPerSecond)
+	if c.leader().id != 3 || c.leader().r.Term() != term+1 {
 		t.Errorf("member %d leads after %d elections", c.leader().id, c.leader().r.Term()-term)
 	}
 	c.member(3).down = true

@@ -69,9 +69,9 @@ func (r *Replica) timedIndex(index raft.Index) raft.Index {
 }
 
 // readClock returns the time that queries may see at a confirmed read index, or 0 if it is
-// unknown. It is no later than the timestamp of any entry after that index. sure is false
+// unknown. It is no later than the timestamp of any entry after that index. certain is false
 // on a new leader that has yet to check its clock; the read must then be retried.
-func (r *Replica) readClock(index raft.Index) (ms int64, sure bool) {
+func (r *Replica) readClock(index raft.Index) (ms int64, certain bool) {
 	if !r.IsLeader() {
 		if c := r.queryClock.confirmed; c.Index <= index {
 			return c.Ms, true
@@ -96,8 +96,8 @@ func (r *Replica) readClock(index raft.Index) (ms int64, sure bool) {
 func (r *Replica) stampReadReplies(messages []raft.Message) {
 	for i := range messages {
 		if m := &messages[i]; m.Kind == raft.MsgReadReply && !m.Reject {
-			ms, sure := r.readClock(m.LogIndex)
-			m.Sent, m.Reject = uint64(ms), !sure
+			ms, certain := r.readClock(m.LogIndex)
+			m.Sent, m.Reject = uint64(ms), !certain
 		}
 	}
 }

@@ -52,7 +52,8 @@ func TestQueriesSeeTheTimeOnAQuietCluster(t *testing.T) {
 		if got := c.leader().r.Status().LastIndex; got != last {
 			t.Errorf("the idle log grew from %d to %d", last, got)
 		}
-		if c.inc(1); c.leader().r.Applied().Clock < latest {
+		c.inc(1)
+		if c.leader().r.Applied().Clock < latest {
 			t.Errorf("a call is stamped %d after a query saw %d", c.leader().r.Applied().Clock, latest)
 		}
 	}

@@ -20,7 +20,8 @@ func TestDefaultQuotaFollowsTheSmallestVoter(t *testing.T) {
 	}
 	expect("all have reported", gib/2)
 	settled := c.leader().r.Applied().Index
-	if expect("nothing has changed", gib/2); c.leader().r.Applied().Index != settled {
+	expect("nothing has changed", gib/2)
+	if c.leader().r.Applied().Index != settled {
 		t.Error("the leader keeps proposing the same quota")
 	}
 

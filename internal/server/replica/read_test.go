@@ -256,18 +256,21 @@ func TestCheckWaitsForTheReadIndex(t *testing.T) {
 
 	check(wire.Linearizable)
 	o.wantResponses("1 no_leader")
-	if check(wire.Stale); !started() {
+	check(wire.Stale)
+	if !started() {
 		t.Error("a stale check waits for a leader")
 	}
 	o.r.Tried(DryRun{Ticket: Ticket{To: o}, Payload: inc(), Result: command.AppendOK(nil, 1, nil)})
 
 	o.step(raft.Message{Kind: raft.MsgHeartbeat, From: 2, Term: 2})
 	check(wire.Linearizable)
-	if o.respondWithReadIndex(9); started() {
+	o.respondWithReadIndex(9)
+	if started() {
 		t.Error("the dry run started before the follower had the entries up to the read index")
 	}
 	check(wire.Linearizable)
-	if o.respondWithReadIndex(1); !started() {
+	o.respondWithReadIndex(1)
+	if !started() {
 		t.Error("the dry run did not start, although the follower is up to date")
 	}
 }

@@ -70,7 +70,7 @@ func (r *Replica) report() {
 		return
 	}
 	s.sentIn, s.sentAt = r.Term(), r.ran
-	r.tell(leader, wire.PeerMessage{Report: &wire.Report{
+	r.sendToPeer(leader, wire.PeerMessage{Report: &wire.Report{
 		ClockMs: r.wall, Applied: r.applied.Index, Priority: r.cfg.Priority, Expect: r.expects(), Slow: r.declinesLeadership(), Memory: r.cfg.Memory,
 		Faulty:    r.full != nil || r.consistency.diverged || r.Untrusted(),
 		Watched:   s.watched && r.applied.Version >= watchedSince,
@@ -87,12 +87,14 @@ func (r *Replica) stepReport(from raft.ID, report *wire.Report) {
 	r.raft.AnnounceCommits(from, report.Watched)
 	o := r.observed(from)
 	r.boundClock(o, report)
-	o.Report, o.reported, o.reportedAt = *report, true, r.ran
+	o.Report = *report
+	o.reported = true
+	o.reportedAt = r.ran
 	if r.clocks.mayJump {
 		r.compareClocks()
 	}
 	if c, ok := r.announcement(); ok {
-		r.tell(from, wire.PeerMessage{Clock: &c})
+		r.sendToPeer(from, wire.PeerMessage{Clock: &c})
 	}
 }
 

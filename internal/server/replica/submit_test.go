@@ -668,7 +668,8 @@ func TestJoinUnderTheNameOfAMember(t *testing.T) {
 		return o.peerMessages
 	}
 	isMember := func(id raft.ID) bool { _, in := o.r.Configuration().Member(id); return in }
-	if join(8, "x"); !isMember(8) {
+	join(8, "x")
+	if !isMember(8) {
 		t.Fatal("8 was not let in")
 	}
 	// Member 8 has only just joined, so it counts as responsive. Node 9 must wait until that is known.
@@ -804,7 +805,8 @@ func TestDryRunsAreBounded(t *testing.T) {
 		t.Fatalf("%d works, answers %v, want %v", len(o.works), o.responses, want)
 	}
 	for i := range DryRunsMax { // each starts when the previous one is done
-		if o.processOutput(); len(o.works) != i+1 {
+		o.processOutput()
+		if len(o.works) != i+1 {
 			t.Fatalf("%d dry runs have started after %d were done", len(o.works), i)
 		}
 		w := o.works[i]

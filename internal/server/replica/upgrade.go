@@ -63,7 +63,7 @@ func (r *Replica) tickUpgrades() {
 		r.considerUpgrade()
 	} else if u.tellIn--; u.tellIn <= 0 || u.leader != r.raft.Leader() {
 		if u.tellIn, u.leader = runsTicks, r.raft.Leader(); u.leader != 0 {
-			r.tell(u.leader, wire.PeerMessage{Runs: &wire.Runs{Machine: r.cfg.Runs}})
+			r.sendToPeer(u.leader, wire.PeerMessage{Runs: &wire.Runs{Machine: r.cfg.Runs}})
 		}
 	}
 	r.releaseHeld()
@@ -72,7 +72,11 @@ func (r *Replica) tickUpgrades() {
 // restartUpgrades forgets the version reports when this member gains or loses leadership.
 func (r *Replica) restartUpgrades() {
 	u := &r.upgrades
-	u.heard, u.leader, u.led, u.retryIn, u.refusal = nil, 0, 0, 0, ""
+	u.heard = nil
+	u.leader = 0
+	u.led = 0
+	u.retryIn = 0
+	u.refusal = ""
 }
 
 // considerUpgrade proposes the highest machine version that all members support. It does a
@@ -85,7 +89,8 @@ func (r *Replica) considerUpgrade() {
 	}
 	r.leadChanged() // the election may have ended since the last output
 	to := r.allRun()
-	switch cmd := command.AppendUpgrade(nil, to); {
+	cmd := command.AppendUpgrade(nil, to)
+	switch {
 	case to <= r.applied.Version:
 		return
 	case r.applied.Clock == 0 && r.stamped() == 0:

@@ -143,7 +143,8 @@ func TestFollowerReportsItsMachineVersion(t *testing.T) {
 		if p.msg.Runs == nil {
 			continue
 		}
-		if reportsSent++; p.to != 2 || p.msg.Runs.Machine != 7 {
+		reportsSent++
+		if p.to != 2 || p.msg.Runs.Machine != 7 {
 			t.Errorf("told %d that it runs %d", p.to, p.msg.Runs.Machine)
 		}
 	}
@@ -183,11 +184,13 @@ func TestFirstDeployWaitsForTheVersion(t *testing.T) {
 		o.r.Done(Done{Applied: Applied{Index: o.r.Applied().Index, Version: 1, Usage: luafsm.Usage{Bytes: 128}}})
 		o.r.Submit(o, deploy)
 		o.deliverMachineVersion(2, 2)
-		if o.tickAsLeader(); o.dryRunRequested() {
+		o.tickAsLeader()
+		if o.dryRunRequested() {
 			t.Errorf("%s: the deploy did not wait", name)
 		}
 		settleVersion(o)
-		if o.tickAsLeader(); !o.dryRunRequested() {
+		o.tickAsLeader()
+		if !o.dryRunRequested() {
 			t.Errorf("%s: the deploy still waits; answers %v", name, o.responses)
 		}
 	}

@@ -103,7 +103,8 @@ func (r *Replica) forwardQueued() {
 		queue := f.queues[client]
 		h := queue[0]
 		queue[0] = unforwarded{}
-		if f.turns = f.turns[1:]; len(queue) > 1 {
+		f.turns = f.turns[1:]
+		if len(queue) > 1 {
 			f.queues[client], f.turns = queue[1:], append(f.turns, client)
 		} else {
 			delete(f.queues, client)

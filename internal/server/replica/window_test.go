@@ -70,7 +70,8 @@ func TestFollowerForwardsWhatTheLinkCarries(t *testing.T) {
 				serials, ids = append(serials, h.Serial), append(ids, f.ID)
 			}
 		}
-		if o.peerMessages = nil; fmt.Sprint(serials) != want {
+		o.peerMessages = nil
+		if fmt.Sprint(serials) != want {
 			t.Fatalf("forwarded %v, want %s", serials, want)
 		}
 	}
@@ -116,7 +117,8 @@ func TestFollowerHoldsBackBeforeItDiscards(t *testing.T) {
 		last, term := o.r.Status().LastIndex, o.r.Term()
 		o.step(raft.Message{Kind: raft.MsgAppend, From: 2, Term: term, LogIndex: last, LogTerm: prevTerm, Commit: last + 1,
 			Entries: []raft.Entry{{Index: last + 1, Term: term, Span: 1, Kind: raft.EntryBatch, Data: data}}})
-		if prevTerm = term; o.r.Status().LastIndex == last {
+		prevTerm = term
+		if o.r.Status().LastIndex == last {
 			t.Fatalf("the entry after %d was discarded", last)
 		}
 	}
@@ -124,7 +126,8 @@ func TestFollowerHoldsBackBeforeItDiscards(t *testing.T) {
 		receive()
 	}
 	receive()
-	if o.r.Done(Done{Applied: o.r.Applied(), Bytes: 2 * size}); o.r.Backlogged() {
+	o.r.Done(Done{Applied: o.r.Applied(), Bytes: 2 * size})
+	if o.r.Backlogged() {
 		t.Error("still held back after the applier has made progress")
 	}
 }

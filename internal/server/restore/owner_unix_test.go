@@ -67,7 +67,8 @@ func TestRootKeepsTheOwner(t *testing.T) {
 	check(err)
 	_, err = Recover(data, old, Options{})
 	check(err)
-	if allOwned(); owner(source) != 0 || owner(backups[0]) != 0 {
+	allOwned()
+	if owner(source) != 0 || owner(backups[0]) != 0 {
 		t.Error("a link was followed")
 	}
 }

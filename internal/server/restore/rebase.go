@@ -57,7 +57,8 @@ func (r *rebase) rewrite(snapshot io.Reader, entries []raft.Entry) (raft.Index, 
 		}
 	}
 	for _, e := range entries {
-		if m.Apply(e, &luafsm.Results{Each: func(int, []byte) {}}); m.Err() != nil {
+		m.Apply(e, &luafsm.Results{Each: func(int, []byte) {}})
+		if m.Err() != nil {
 			return 0, nil, m.Err()
 		}
 	}

@@ -197,7 +197,8 @@ func (s *Service) run() {
 	cancel()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.closed = true; s.client != nil {
+	s.closed = true
+	if s.client != nil {
 		s.client.Close()
 	}
 }

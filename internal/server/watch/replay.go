@@ -22,7 +22,9 @@ const (
 func (w *Watch) replay(v *luafsm.Version) []byte {
 	index := uint64(v.Index())
 	var events []luafsm.Event
-	complete, unit, newest := true, "index", index
+	complete := true
+	unit := "index"
+	newest := index
 	switch w.spec.Start {
 	case wire.WatchAfterIndex:
 		events, complete = v.EventsFrom(raft.Index(w.spec.After)+1, replayScanMax)

@@ -136,7 +136,9 @@ func (w *Watch) hold(size, memory, limit int) bool {
 		return false
 	}
 	w.hub.memory.Add(int64(memory - w.held))
-	w.hub.loadBytes, w.held, w.loaded = others+memory, memory, w.loaded+size
+	w.hub.loadBytes = others + memory
+	w.held = memory
+	w.loaded = w.loaded + size
 	return true
 }
 
@@ -195,7 +197,8 @@ func (w *Watch) Load(ctx context.Context, first []byte, encode func(Page) ([]byt
 				return err
 			}
 			last := p.Entries[len(p.Entries)-1]
-			if after = last.Key; last.Value == nil {
+			after = last.Key
+			if last.Value == nil {
 				if err := load(Page{Path: p.Path.With(after), First: true}); err != nil {
 					return err
 				}
@@ -226,9 +229,11 @@ func (w *Watch) encodePage(ctx context.Context, p *Page, after []byte, encode fu
 		if v == nil || end.Reason == wire.EndLagged {
 			return nil, wire.WatchEnd{Reason: wire.EndLagged, Index: end.Index}
 		}
-		if p.Keys = v.TableKeys(w.spec.Object, w.path(p.Path)); p.Values == nil {
+		p.Keys = v.TableKeys(w.spec.Object, w.path(p.Path))
+		if p.Values == nil {
 			res, err := command.ParseResult(luafsm.NewQuerier().Query(v, w.pageQuery(p.Path, after), make([]byte, 0, watchPageBytes+FreeBytes)))
-			if p.Values = res.Values; err != nil {
+			p.Values = res.Values
+			if err != nil {
 				return nil, err
 			}
 		}

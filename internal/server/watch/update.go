@@ -40,7 +40,8 @@ func (u *Update) Text(encoding int, encode func(*Update) ([]byte, error)) ([]byt
 		if err != nil {
 			return nil, err
 		}
-		if u.texts[encoding] = text; u.hub != nil {
+		u.texts[encoding] = text
+		if u.hub != nil {
 			u.hub.grow(u, cap(text))
 		}
 	}

@@ -69,7 +69,8 @@ func TestHeartbeatsOfAGroupCoincide(t *testing.T) {
 	rounds := 0
 	for at := time.Duration(0); at < 10*time.Second; at += HeartbeatMin {
 		h.runTask(func() {
-			if h.beat(start.Add(at)); len(g.wake) > 0 {
+			h.beat(start.Add(at))
+			if len(g.wake) > 0 {
 				t.Fatal("the group was woken before the task had ended")
 			}
 		})

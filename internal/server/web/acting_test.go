@@ -91,7 +91,8 @@ func TestActingThroughAClient(t *testing.T) {
 	r.SetBasicAuth("", server.Secret)
 	r.Header.Set("Syncsh-As", "anna")
 	w := httptest.NewRecorder()
-	if server.http.Handler.ServeHTTP(w, r); !strings.Contains(w.Body.String(), `["anna"]`) {
+	server.http.Handler.ServeHTTP(w, r)
+	if !strings.Contains(w.Body.String(), `["anna"]`) {
 		t.Error(w.Body)
 	}
 }
@@ -118,7 +119,8 @@ func TestChangedPermissions(t *testing.T) {
 	}
 	permit(`"call:counter,kv,board.mine"`)
 	for what, stream := range streams {
-		if _, err := io.ReadAll(stream); ctx.Err() != nil {
+		_, err := io.ReadAll(stream)
+		if ctx.Err() != nil {
 			t.Errorf("%s outlived its permission: %v", what, err)
 		}
 	}

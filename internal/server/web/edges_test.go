@@ -139,7 +139,8 @@ func TestTimeoutWithoutLeader(t *testing.T) {
 		{"POST /v1/session", ``}, {"PUT /v1/scripts/a.lua", `object "a"`}, {"DELETE /v1/objects/a", ``},
 	} {
 		method, path, _ := strings.Cut(c.methodAndPath, " ")
-		if path += "?timeout=300ms"; c.body == "topic" {
+		path += "?timeout=300ms"
+		if c.body == "topic" {
 			path += "&topic=x"
 		}
 		// This context expires just before the server's default timeout would. If it does expire,
@@ -236,7 +237,8 @@ func TestDisconnectedClients(t *testing.T) {
 	w := httptest.NewRecorder()
 	r = httptest.NewRequestWithContext(ctx, "POST", "/v1/call/counter/inc", nil)
 	r.Host = "localhost"
-	if server.http.Handler.ServeHTTP(w, r); !strings.Contains(w.Body.String(), `"code":"timeout"`) || !strings.Contains(w.Body.String(), `"happened":null`) {
+	server.http.Handler.ServeHTTP(w, r)
+	if !strings.Contains(w.Body.String(), `"code":"timeout"`) || !strings.Contains(w.Body.String(), `"happened":null`) {
 		t.Errorf("a call that nobody waits for: %s", w.Body)
 	}
 	for deadline := time.Now().Add(patience); server.calls.Load() > 0; time.Sleep(time.Millisecond) {

@@ -95,7 +95,8 @@ func (e *eventWriter) begin() error {
 	h.Set("X-Accel-Buffering", "no")
 	h.Set("Preference-Applied", fmt.Sprintf("heartbeat=%.0f", e.heartbeat.Seconds()))
 	_ = e.control.SetReadDeadline(time.Time{}) // clear the deadline for the unused request body
-	if e.begun = true; e.head {
+	e.begun = true
+	if e.head {
 		e.interrupted.Store(true)
 		return errStreamOver
 	}

@@ -160,7 +160,8 @@ func (it *item) end(err error) {
 func (it *item) syncWith(sync syncable) {
 	it.shared.mu.Lock()
 	defer it.shared.mu.Unlock()
-	if it.sync = sync; sync != nil && it.wanted > 0 {
+	it.sync = sync
+	if sync != nil && it.wanted > 0 {
 		sync.Sync(it.wanted)
 		it.wanted = 0
 	}

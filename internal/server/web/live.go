@@ -71,7 +71,9 @@ func (s *Server) serveLiveQuery(w http.ResponseWriter, r *http.Request, a *accou
 		return badArgument("read=%s does not apply to a live query, whose progress records say how current it is", o.read)
 	}
 	st := newStream(a, o)
-	st.live, st.spec.Object, st.spec.Method = q, r.PathValue("object"), r.PathValue("method")
+	st.live = q
+	st.spec.Object = r.PathValue("object")
+	st.spec.Method = r.PathValue("method")
 	if err := st.setMirror(r); err != nil {
 		return err
 	}
@@ -114,7 +116,8 @@ func (st *stream) bindFirst(ctx context.Context) error {
 		if err != nil {
 			return retryable(err)
 		}
-		switch st.bind(c, d); {
+		st.bind(c, d)
+		switch {
 		case q.invalid == nil:
 			return nil
 		case !fresh:
@@ -137,7 +140,9 @@ func (st *stream) bind(c *call, d *description) {
 	case j.op != wire.OpQuery:
 		q.invalid = badArgument("%s:%s changes the state: only a query can be live", c.object, c.method)
 	default:
-		q.invalid, q.returns, st.spec.Args = nil, j.returns, encoded(c.args...)
+		q.invalid = nil
+		q.returns = j.returns
+		st.spec.Args = encoded(c.args...)
 	}
 }
 
@@ -159,7 +164,8 @@ func (st *stream) checkArguments(index uint64) error {
 		return err
 	}
 	args, invalid := st.spec.Args, q.invalid
-	switch st.bind(c, d); {
+	st.bind(c, d)
+	switch {
 	case q.invalid != nil && !st.spec.HasValue:
 		return q.invalid
 	case !bytes.Equal(args, st.spec.Args), fmt.Sprint(invalid) != fmt.Sprint(q.invalid):

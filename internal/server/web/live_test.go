@@ -191,7 +191,8 @@ func TestLiveItemsActForTheirUsers(t *testing.T) {
 		sh.body.Close()
 		for _, token := range tokens {
 			for status := 0; status != http.StatusNotFound; {
-				if status, _ = s.ask("POST /v1/sync/"+token+"?index=1", ""); ctx.Err() != nil {
+				status, _ = s.ask("POST /v1/sync/"+token+"?index=1", "")
+				if ctx.Err() != nil {
 					t.Fatal("a live query outlived its stream")
 				}
 			}
@@ -247,7 +248,8 @@ func TestLiveItemsAreBudgeted(t *testing.T) {
 	}
 	sh.body.Close()
 	for held.Load() != 0 {
-		if s.ask("GET /livez", ""); ctx.Err() != nil {
+		s.ask("GET /livez", "")
+		if ctx.Err() != nil {
 			t.Fatalf("%d bytes remain after the stream has ended", held.Load())
 		}
 	}

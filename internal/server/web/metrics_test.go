@@ -208,7 +208,8 @@ func TestMonitoring(t *testing.T) {
 	}
 	names := map[string]bool{}
 	for _, m := range served.FindAllStringSubmatch(text+"\n"+string(awkwardMetrics().text), -1) {
-		if names[m[1]] = true; m[2] == "histogram" {
+		names[m[1]] = true
+		if m[2] == "histogram" {
 			names[m[1]+"_bucket"] = true
 		}
 		if !strings.Contains(string(page), "`"+strings.TrimPrefix(m[1], "syncsh_")+"`") {

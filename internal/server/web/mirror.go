@@ -51,7 +51,9 @@ func (st *stream) setMirror(r *http.Request) error {
 			return badArgument("invalid heartbeat=%s: expected a duration from %v to %v", text, heartbeatMin, pulse)
 		}
 	}
-	st.mirror, st.spec.UntilDropped, st.spec.HeartbeatMs = &mirror{}, true, uint64(heartbeat.Milliseconds())
+	st.mirror = &mirror{}
+	st.spec.UntilDropped = true
+	st.spec.HeartbeatMs = uint64(heartbeat.Milliseconds())
 	if last := r.Header.Get("Last-Event-ID"); last != "" {
 		cluster, index, _ := strings.Cut(last, ".")
 		st.cluster, st.spec.HasValue = cluster, true
@@ -97,7 +99,8 @@ func (st *stream) syncWith(sync syncable) (stop func()) {
 		it.syncWith(sync)
 	}
 	return func() {
-		if streams.Delete(name); shared {
+		streams.Delete(name)
+		if shared {
 			it.syncWith(nil)
 		}
 	}

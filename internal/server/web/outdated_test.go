@@ -35,7 +35,8 @@ func TestDeploysInvalidateTheDescription(t *testing.T) {
 			} {
 				s.redefine(c.method)
 				var header []string
-				if serial++; keyed {
+				serial++
+				if keyed {
 					header = append(header, fmt.Sprintf("Idempotency-Key: %s.%d", session, serial))
 				}
 				if _, got := s.ask(route.what, route.body, header...); !strings.Contains(got, c.want) {
@@ -132,7 +133,8 @@ func TestBatchWithoutLeader(t *testing.T) {
 		{line{job: &job{}}, client.CodeOK},
 		{line{job: &job{}, err: &client.Error{Code: client.CodeNoLeader}}, client.CodeOK},
 	} {
-		if b.note(&c.l); client.CodeOf(b.unavailable) != c.want {
+		b.note(&c.l)
+		if client.CodeOf(b.unavailable) != c.want {
 			t.Errorf("after %v: got %v, want %v", c.l.err, b.unavailable, c.want)
 		}
 	}

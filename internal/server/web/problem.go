@@ -75,7 +75,8 @@ func problemOf(err error) *problem {
 	}
 	status := cmp.Or(statuses[e.Code], http.StatusInternalServerError) // a newer node may send an unknown code
 	p := refuse(status, e.Code.String(), "%s", e.Message)
-	if p.Trace = e.Traceback; e.Code == client.CodeScript || e.Code == client.CodeBudget {
+	p.Trace = e.Traceback
+	if e.Code == client.CodeScript || e.Code == client.CodeBudget {
 		p.Index = e.Index
 	}
 	if e.Value != nil {

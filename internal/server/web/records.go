@@ -80,7 +80,8 @@ func (st *stream) text(u *watch.Update) ([]byte, error) {
 				kind = "removed"
 			}
 			r.raw(`{"kind":"`).raw(kind).raw(`","index":`).number(u.Index).raw(`,"object":`).name(st.spec.Object)
-			if r.raw(`,"path":`).list(slices.Concat(st.path, elements(c.Path))); c.Value != nil {
+			r.raw(`,"path":`).list(slices.Concat(st.path, elements(c.Path)))
+			if c.Value != nil {
 				r.raw(`,"value":`).value(c.Value)
 			}
 			if i < len(u.Changes)-1 {
@@ -98,11 +99,12 @@ func (st *stream) picture(index uint64) pageEncoder {
 	var tables []*jsonvalue.Table // stack of open tables, outermost first
 	r := &record{exact: st.o.exact}
 	return func(p watch.Page) ([]byte, error) {
-		if r.b = r.b[:0]; p.First && len(tables) == 0 {
+		r.b = r.b[:0]
+		if p.First && len(tables) == 0 {
 			r.b = fmt.Appendf(r.b, "id: %d\ndata: [{\"kind\":\"picture\",\"index\":%[1]d,\"object\":", index)
 			r.name(st.spec.Object).raw(`,"path":`).list(st.path).raw(`,"value":`)
 		}
-		if value := whole(p); value != nil {
+		if value := wholeValue(p); value != nil {
 			r.value(value).raw("}]\n\n")
 			return r.b, r.err
 		}
@@ -112,7 +114,8 @@ func (st *stream) picture(index uint64) pageEncoder {
 		}
 		t := tables[len(tables)-1]
 		for _, e := range p.Entries {
-			if r.b = t.AppendKey(r.b, e.Key); e.Value != nil {
+			r.b = t.AppendKey(r.b, e.Key)
+			if e.Value != nil {
 				r.value(e.Value)
 			}
 		}
@@ -125,8 +128,8 @@ func (st *stream) picture(index uint64) pageEncoder {
 	}
 }
 
-// whole returns the encoded value if it fits entirely in page p, and nil otherwise.
-func whole(p watch.Page) []byte {
+// wholeValue returns the encoded value if it fits entirely in page p, and nil otherwise.
+func wholeValue(p watch.Page) []byte {
 	if p.Scalar != nil || !p.First || p.More {
 		return p.Scalar
 	}
@@ -154,14 +157,15 @@ func (st *stream) pages(index uint64, stream string) pageEncoder {
 		}
 		if p.First && len(p.Path) == 0 {
 			r.raw(`{"kind":"load","index":`).number(index).raw(`,"stream":`).name(stream).raw(`,"value":`)
-			if value := whole(p); value != nil {
+			if value := wholeValue(p); value != nil {
 				r.value(value).raw("}]\n\n")
 				return r.b, r.err
 			}
 			r.raw(empty).raw("},")
 		} else if p.First { // add this nested table to its parent, now that it is known to be an array or a map
 			path := slices.Concat(st.path, p.Path)
-			if r.raw(`{"kind":"page","path":`).list(path[:len(path)-1]); !inList {
+			r.raw(`{"kind":"page","path":`).list(path[:len(path)-1])
+			if !inList {
 				r.raw(`,"keys":`).list(path[len(path)-1:])
 			}
 			r.raw(`,"values":[`).raw(empty).raw("]},")
@@ -173,7 +177,8 @@ func (st *stream) pages(index uint64, stream string) pageEncoder {
 				keys, values = append(keys, e.Key), append(values, e.Value)
 			}
 		}
-		if r.raw(`{"kind":"page","path":`).list(slices.Concat(st.path, p.Path)); !p.Array {
+		r.raw(`{"kind":"page","path":`).list(slices.Concat(st.path, p.Path))
+		if !p.Array {
 			r.raw(`,"keys":`).list(keys)
 		}
 		r.raw(`,"values":`).list(values).raw("}]\n\n")

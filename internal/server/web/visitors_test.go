@@ -199,7 +199,8 @@ func TestVisitorsStreamsHaveLeases(t *testing.T) {
 					renewed = sent
 				}
 			}
-			if _, err := io.ReadAll(response.Body); ctx.Err() != nil || time.Since(renewed) < 1900*time.Millisecond {
+			_, err := io.ReadAll(response.Body)
+			if ctx.Err() != nil || time.Since(renewed) < 1900*time.Millisecond {
 				t.Errorf("%+v: the stream ended %v after its renewal: %v", c, time.Since(renewed), err)
 			}
 		})

@@ -89,7 +89,8 @@ func (s *site) request(ctx context.Context, methodAndPath, body string, headers 
 	}
 	for _, h := range headers {
 		name, value, _ := strings.Cut(h, ": ")
-		if r.Header.Set(name, value); name == "Host" {
+		r.Header.Set(name, value)
+		if name == "Host" {
 			r.Host = value
 		}
 	}
@@ -259,7 +260,8 @@ func TestNotReadyWhileLagging(t *testing.T) {
 				t.Fatal(err)
 			}
 			w := httptest.NewRecorder()
-			if s.getReady(w, httptest.NewRequest("GET", "/readyz", nil)); w.Code == want {
+			s.getReady(w, httptest.NewRequest("GET", "/readyz", nil))
+			if w.Code == want {
 				return
 			}
 		}

@@ -181,7 +181,8 @@ type recordingView struct {
 }
 
 func (v *recordingView) Sent(m Message) {
-	if v.sent[m.Kind]++; m.Lost {
+	v.sent[m.Kind]++
+	if m.Lost {
 		v.lost++
 	}
 }

@@ -93,7 +93,9 @@ func (r queryRun) Read(querier *luafsm.Querier, v *luafsm.Version) {
 	}
 	if !migrating && (!w.began || !sameResult(res, q.last)) {
 		w.arrive(Update{Index: res.Index, Began: !w.began, Result: &res})
-		w.began, q.last, q.index = true, res, v.Index()
+		w.began = true
+		q.last = res
+		q.index = v.Index()
 	}
 	if !migrating {
 		w.sent = v.Index()

@@ -50,9 +50,9 @@ type WatchOptions struct {
 
 // Watch is a client's watch. It moves to another node when its node fails.
 type Watch struct {
-	c    *Client
-	o    WatchOptions
-	tell func(Update)
+	c      *Client
+	o      WatchOptions
+	notify func(Update)
 
 	node    *member
 	handle  *luafsm.Watch
@@ -72,8 +72,8 @@ type Watch struct {
 // Watch starts a watch. The callback is called for each update, during a Step. If the
 // watch's node fails, the watch resumes at another node: a topic watch misses no events,
 // and a path watch receives the current value again.
-func (c *Client) Watch(o WatchOptions, tell func(Update)) *Watch {
-	w := &Watch{c: c, o: o, tell: tell}
+func (c *Client) Watch(o WatchOptions, notify func(Update)) *Watch {
+	w := &Watch{c: c, o: o, notify: notify}
 	need := access.Need{Right: access.Read, Object: o.Object, Method: o.Method, Any: o.Topic != "", Whole: o.Topic != "" && !o.Signals}
 	if err := c.denied(need); err != nil {
 		w.arrive(Update{Err: err})
@@ -108,7 +108,9 @@ func (w *Watch) leave() {
 	if m := w.node; m != nil {
 		m.watches = slices.DeleteFunc(m.watches, func(x *Watch) bool { return x == w })
 	}
-	w.node, w.live, w.early = nil, false, nil
+	w.node = nil
+	w.live = false
+	w.early = nil
 	w.query.running, w.query.due = false, false
 	w.number++
 }
@@ -275,7 +277,8 @@ func (w *Watch) pass(t Update) {
 		if t.Event.Seq <= w.seen {
 			return
 		}
-		if w.seen = t.Event.Seq; w.c.denied(access.Need{Right: access.Read, Object: t.Event.Object}) != nil {
+		w.seen = t.Event.Seq
+		if w.c.denied(access.Need{Right: access.Read, Object: t.Event.Object}) != nil {
 			if !w.o.Signals || !w.c.user.Rights.Sees(t.Event.Object) {
 				return
 			}
@@ -294,7 +297,7 @@ func (w *Watch) arrive(t Update) {
 	world.After(w.arrives-world.clock.Now, func() {
 		w.inFlight--
 		if (!w.stopped || t.Err != nil) && !w.c.dead {
-			w.tell(t)
+			w.notify(t)
 		}
 	})
 }

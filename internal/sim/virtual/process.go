@@ -181,7 +181,8 @@ func (p *Process) loop() {
 	inputs := p.inputs
 	p.inputs = nil
 	for _, do := range inputs {
-		if do(); p.ended {
+		do()
+		if p.ended {
 			return
 		}
 	}
@@ -208,7 +209,8 @@ func (p *Process) carryOut() {
 			p.write()
 			return
 		}
-		if p.host.Output(out); p.ended {
+		p.host.Output(out)
+		if p.ended {
 			return
 		}
 		if len(out.Alarms) > 0 {

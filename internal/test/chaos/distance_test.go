@@ -91,7 +91,8 @@ func (p *path) enqueue(n int) time.Time {
 	if now := time.Now(); p.idleAt.Before(now) {
 		p.idleAt = now
 	}
-	if p.bytes += n; p.mbit > 0 {
+	p.bytes += n
+	if p.mbit > 0 {
 		p.idleAt = p.idleAt.Add(time.Duration(float64(n) * 8e3 / p.mbit))
 	}
 	return p.idleAt

@@ -51,7 +51,9 @@ func (t *testbed) startEtcdMembers(at site) (etcd.Config, error) {
 	if err != nil {
 		return etcd.Config{}, err
 	}
-	clients, peers, webs := addrs[:3], addrs[3:6], addrs[6:]
+	clients := addrs[:3]
+	peers := addrs[3:6]
+	webs := addrs[6:]
 	config := etcd.Config{Endpoints: clients, Logger: zap.NewNop()}
 	args := []string{"--log-level", "error", "--max-txn-ops", strconv.Itoa(batchSize),
 		"--election-timeout", "5000"} // the load can starve heartbeats on a small host

@@ -179,7 +179,9 @@ func goDriver(s system, how setup, clients ...bank) driver {
 						return err
 					}
 					now := time.Now()
-					latencies[i], moved[i], sent = append(latencies[i], now.Sub(sent)), moved[i]+delta, now
+					latencies[i] = append(latencies[i], now.Sub(sent))
+					moved[i] = moved[i] + delta
+					sent = now
 					if now.After(end) {
 						return nil
 					}

@@ -198,7 +198,9 @@ func (b *overloadBench) measure(name string, load float64, generate generator) (
 	if err != nil {
 		return point{}, err
 	}
-	ran, acknowledged, unknown := int(after.calls-before.calls), count(got.Slow, outcome.acknowledged), count(got.Slow, outcome.unknown)
+	ran := int(after.calls - before.calls)
+	acknowledged := count(got.Slow, outcome.acknowledged)
+	unknown := count(got.Slow, outcome.unknown)
 	if ran < acknowledged || ran > acknowledged+unknown {
 		return point{}, fmt.Errorf("%d calls ran, but %d were acknowledged and %d have an unknown outcome", ran, acknowledged, unknown)
 	}

@@ -192,7 +192,9 @@ func (t *testbed) restart(s *recordsServer) error {
 	cpu, cpuErr := cpuTime(s.process.Process.Pid)
 	resident, memoryErr := residentMiB(s.process.Process.Pid, "VmRSS")
 	r := &s.result
-	r.elapsed, r.cpu, r.resident = append(r.elapsed, elapsed), append(r.cpu, cpu), append(r.resident, resident)
+	r.elapsed = append(r.elapsed, elapsed)
+	r.cpu = append(r.cpu, cpu)
+	r.resident = append(r.resident, resident)
 	return errors.Join(readErr, cpuErr, memoryErr)
 }
 

@@ -73,7 +73,9 @@ func (r *report) measured(s system) bool {
 // collection, which users do pay for.
 func (r *report) total(c cell) (sum sample) {
 	for _, s := range r.samples[c] {
-		sum.Ops, sum.Seconds, sum.CPU = sum.Ops+s.Ops, sum.Seconds+s.Seconds, sum.CPU+s.CPU
+		sum.Ops = sum.Ops + s.Ops
+		sum.Seconds = sum.Seconds + s.Seconds
+		sum.CPU = sum.CPU + s.CPU
 	}
 	return sum
 }

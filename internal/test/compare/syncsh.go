@@ -118,7 +118,8 @@ func watchNobody(ctx context.Context, c *client.Client) (func() error, error) {
 	ended := make(chan error)
 	go func() {
 		event, err, ok := next()
-		if stop(); ok && err == nil {
+		stop()
+		if ok && err == nil {
 			err = fmt.Errorf("the unrelated watch received a %v", event.Kind)
 		}
 		ended <- err

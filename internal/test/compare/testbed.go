@@ -97,7 +97,8 @@ func (t *testbed) start(name string, cmd *exec.Cmd) error {
 		return err
 	}
 	defer file.Close() // the child has its own descriptor
-	if cmd.Stderr = file; cmd.Stdout == nil {
+	cmd.Stderr = file
+	if cmd.Stdout == nil {
 		cmd.Stdout = file
 	}
 	if err := cmd.Start(); err != nil {

@@ -48,7 +48,8 @@ func startBookingSite(t *testing.T) *page {
 	})
 	first, _, _ := strings.Cut(string(text), "\n```\n")
 	for _, s := range parsePage(first) {
-		if p.runStep(s); t.Failed() {
+		p.runStep(s)
+		if t.Failed() {
 			t.FailNow()
 		}
 	}
@@ -72,7 +73,8 @@ func startRoundRobin(t *testing.T, p *page) string {
 		if path, ok := strings.CutPrefix(r.URL.Path, "/syncsh"); ok {
 			me, ask := httptest.NewRecorder(), httptest.NewRequest("GET", "https://"+p.addrs[3]+"/me", nil)
 			ask.Header.Set("Cookie", r.Header.Get("Cookie"))
-			if upstream.ServeHTTP(me, ask); me.Code != http.StatusOK {
+			upstream.ServeHTTP(me, ask)
+			if me.Code != http.StatusOK {
 				w.WriteHeader(me.Code)
 				return
 			}
@@ -124,7 +126,8 @@ func newVisitor(t *testing.T, browser *chromium.Browser, addr, name string, tabs
 		tab.Must("Page.enable", map[string]any{}, nil)
 		tab.Must("Page.addScriptToEvaluateOnNewDocument", map[string]any{"source": instrumented}, nil)
 		tab.Must("Page.navigate", map[string]any{"url": "https://" + addr}, nil)
-		if v.tabs = append(v.tabs, tab); i == 0 {
+		v.tabs = append(v.tabs, tab)
+		if i == 0 {
 			v.logIn(0, name)
 		}
 		v.await(i, `document.querySelectorAll("#shows li").length`, 12.0)

@@ -148,7 +148,8 @@ func (h *history) tenures() map[string][]*tenure {
 	}
 	all, open := map[string][]*tenure{}, map[key]*tenure{}
 	for _, r := range h.records {
-		switch k := (key{r.driver, r.subject, r.n}); r.kind {
+		k := (key{r.driver, r.subject, r.n})
+		switch r.kind {
 		case "enter":
 			open[k] = &tenure{enter: r}
 			all[r.subject] = append(all[r.subject], open[k])

@@ -31,7 +31,8 @@ func (r *helperRun) restoreUnderDrivers() {
 	r.startAll()
 	r.syncsh("status", "--wait", "60s", "--tolerates", "1", "-c", r.connect())
 	r.dialDirectly()
-	if r.readState(&restored, "probe", "pair", "up"); restored < before {
+	r.readState(&restored, "probe", "pair", "up")
+	if restored < before {
 		r.t.Errorf("the backup has tick %d, but tick %d was acknowledged before it began", restored, before)
 	}
 	defer inBackground(r.t, r.runProbeLoop)()

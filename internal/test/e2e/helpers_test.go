@@ -465,7 +465,8 @@ func (r *helperRun) occupyWorkers(random *rand.Rand, probability float64) {
 func (r *helperRun) recordStalls(ctx context.Context) {
 	for ctx.Err() == nil {
 		began := time.Now()
-		if time.Sleep(10 * time.Millisecond); time.Since(began) > helperTTL/20 {
+		time.Sleep(10 * time.Millisecond)
+		if time.Since(began) > helperTTL/20 {
 			r.recordFault("stall", began)
 		}
 	}

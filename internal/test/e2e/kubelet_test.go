@@ -138,7 +138,8 @@ func (k *kubelet) sync() (errs error) {
 	for _, p := range pods.Items {
 		if k.running[p.Metadata.UID] == nil {
 			process, err := k.start(p)
-			if errs = errors.Join(errs, err); err != nil {
+			errs = errors.Join(errs, err)
+			if err != nil {
 				continue
 			}
 			k.running[p.Metadata.UID] = &container{Process: process}
@@ -242,7 +243,8 @@ func (k *kubelet) reportStatus(p *pod, c *container) error {
 		}
 	case c.Pid() != 0 && probe != "" && !unready:
 		if res, err := k.http.Get("http://" + k.addr(ordinal(p)) + probe); err == nil {
-			if res.Body.Close(); res.StatusCode == http.StatusOK {
+			res.Body.Close()
+			if res.StatusCode == http.StatusOK {
 				ready = "True"
 			}
 		}

@@ -74,7 +74,8 @@ func startKubernetes(t *testing.T) *kube {
 	})
 	t.Cleanup(func() {
 		stop()
-		if running.Wait(); t.Failed() {
+		running.Wait()
+		if t.Failed() {
 			t.Log(nodetest.Tail(log.String(), 100))
 		}
 	})
@@ -191,7 +192,8 @@ func TestPlatformKubernetes(t *testing.T) {
 	k.syncsh("backup", backups)
 	lost := k.status().Cluster
 	k.sh(recipe(t, "Restore on Kubernetes", "restore.yaml"))
-	if works("the README's restore"); k.status().Cluster == lost {
+	works("the README's restore")
+	if k.status().Cluster == lost {
 		t.Error("the old cluster is still running")
 	}
 }

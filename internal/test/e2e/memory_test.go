@@ -631,7 +631,8 @@ func (s *memoryStress) samplePeaks() {
 		for _, h := range n.Memory {
 			peak := s.peaks[h.Name]
 			h.Shed = max(h.Shed, peak.Shed)
-			if peak.Shed = h.Shed; peak.Name == "" || h.Bytes*peak.Limit > peak.Bytes*h.Limit {
+			peak.Shed = h.Shed
+			if peak.Name == "" || h.Bytes*peak.Limit > peak.Bytes*h.Limit {
 				peak = h
 			}
 			s.peaks[h.Name] = peak

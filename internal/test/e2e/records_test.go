@@ -107,7 +107,8 @@ func TestRecords(t *testing.T) {
 	all := func(from int) bool { return from <= n }
 	measure := func(what string, f func()) time.Duration {
 		start, before, pid := time.Now(), p.cpuTime(t), p.Pid()
-		if f(); p.Pid() != pid {
+		f()
+		if p.Pid() != pid {
 			before = 0
 		}
 		cpu := p.cpuTime(t) - before

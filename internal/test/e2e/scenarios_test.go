@@ -63,7 +63,8 @@ var scenarios = map[string]func(s *scenario){
 			s.expect(`null`, "connect", r.addr(), 0.5)
 			r.frozen.Store(true)
 			began := time.Now()
-			if s.expect(`error (timeout|no_leader|overloaded) false`, "call", "counter", "inc"); time.Since(began) < 3*time.Second {
+			s.expect(`error (timeout|no_leader|overloaded) false`, "call", "counter", "inc")
+			if time.Since(began) < 3*time.Second {
 				return
 			}
 		}
@@ -82,7 +83,8 @@ var scenarios = map[string]func(s *scenario){
 		s.expect(`null`, "connect", far.addr()+","+near.addr(), longTimeout)
 		s.expect(`null`, "create", s.name, "counter")
 		for deadline := time.Now().Add(longTimeout * time.Second); near.incRequests.Load() == 0; {
-			if s.expect(`\d+`, "call", s.name, "inc"); time.Now().After(deadline) {
+			s.expect(`\d+`, "call", s.name, "inc")
+			if time.Now().After(deadline) {
 				s.t.Fatalf("all %d calls went to the distant node", far.incRequests.Load())
 			}
 		}
@@ -238,7 +240,8 @@ func (s *scenario) expect(pattern string, command ...any) {
 func (s *scenario) checkFinishesWithin(limit time.Duration, f func()) {
 	s.t.Helper()
 	began := time.Now()
-	if f(); time.Since(began) > limit {
+	f()
+	if time.Since(began) > limit {
 		s.t.Errorf("took %v", time.Since(began))
 	}
 }

@@ -167,7 +167,8 @@ func TestSecuredCluster(t *testing.T) {
 		c.syncsh("user", "remove", "anna", "-c", c.connect())
 		// Removing the user must end the watch with exit code 5. The error from Wait is ignored,
 		// because the exit code is checked directly.
-		if watch.Wait(); watch.ProcessState.ExitCode() != 5 {
+		watch.Wait()
+		if watch.ProcessState.ExitCode() != 5 {
 			t.Errorf("the watch of a removed user ended with %d", watch.ProcessState.ExitCode())
 		}
 	})

@@ -236,7 +236,8 @@ func (s *workerStaff) launchLua(w *staffWorker, script string) {
 	s.supervise(w, func() error {
 		for {
 			cmd := s.workerCommand(w, binary, "run", script)
-			if err := cmd.Run(); cmd.ProcessState.ExitCode() != exitUnavailable {
+			err := cmd.Run()
+			if cmd.ProcessState.ExitCode() != exitUnavailable {
 				return err
 			}
 			fmt.Fprintln(w, "error no_leader")

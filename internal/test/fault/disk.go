@@ -58,7 +58,10 @@ func (d *Disk) Fill() { d.set(0, 0, false, true) }
 func (d *Disk) set(min, max time.Duration, failing, full bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.min, d.max, d.failing, d.full = min, max, failing, full
+	d.min = min
+	d.max = max
+	d.failing = failing
+	d.full = full
 }
 
 // PowerCut randomly discards unsynced writes and calls the given function. It leaves the

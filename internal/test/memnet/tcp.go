@@ -89,7 +89,7 @@ func (h *Host) dial(ctx context.Context, to netip.AddrPort) (*conn, error) {
 	n.dialed++
 	syn := Packet{From: h, To: n.host(to.Addr()), Conn: n.dialed}
 	n.mu.Unlock()
-	if err := n.shakeHands(ctx, syn); err != nil {
+	if err := n.handshake(ctx, syn); err != nil {
 		return nil, err
 	}
 
@@ -100,21 +100,21 @@ func (h *Host) dial(ctx context.Context, to netip.AddrPort) (*conn, error) {
 		return nil, syscall.ECONNREFUSED
 	}
 	from := h.endpoint(0)
-	forth := n.newStream(syn)
-	back := n.newStream(syn.opposite())
-	l.backlog <- &conn{net: n, in: forth, out: back, local: to, remote: from}
-	return &conn{net: n, in: back, out: forth, local: from, remote: to}, nil
+	outbound := n.newStream(syn)
+	inbound := n.newStream(syn.opposite())
+	l.backlog <- &conn{net: n, in: outbound, out: inbound, local: to, remote: from}
+	return &conn{net: n, in: inbound, out: outbound, local: from, remote: to}, nil
 }
 
-// shakeHands waits until a packet and its response have both arrived.
-func (n *Net) shakeHands(ctx context.Context, syn Packet) error {
+// handshake waits until a packet and its response have both arrived.
+func (n *Net) handshake(ctx context.Context, syn Packet) error {
 	for try := range synTries {
 		n.mu.Lock()
-		forth, arrives := n.route(syn)
-		back, returns := n.route(syn.opposite())
+		outbound, arrives := n.route(syn)
+		inbound, returns := n.route(syn.opposite())
 		n.mu.Unlock()
 		if arrives && returns {
-			return sleep(ctx, forth+back)
+			return sleep(ctx, outbound+inbound)
 		}
 		if err := sleep(ctx, synBackoff<<try); err != nil {
 			return err

@@ -77,7 +77,8 @@ var actions = []action{
 		var scripts []command.Script
 		for _, name := range pick(g, prototypes, prototypes[:1], prototypes[1:]) {
 			c := config{name: name, version: max(versions[name], 1), stepwise: g.IntN(6) > 0, omitOptional: g.IntN(6) == 0, payAtStep: g.IntN(5)}
-			if c.strict = g.m.Version() > 2 && g.IntN(2) == 0; raise {
+			c.strict = g.m.Version() > 2 && g.IntN(2) == 0
+			if raise {
 				c.version++
 			}
 			scripts = append(scripts, c.script())

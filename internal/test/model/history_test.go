@@ -37,7 +37,8 @@ func writeDataDir(r *run) *history.Past {
 	for _, e := range r.entries {
 		check(dir.Append(raft.Save{HardState: &raft.HardState{Term: 1, Commit: m.Index()}, Entries: []raft.Entry{e.Entry}}))
 		check(dir.Flush())
-		if apply(m, e.Entry, nil); random.IntN(25) == 0 && e.Index >= r.upgradeIndex {
+		apply(m, e.Entry, nil)
+		if random.IntN(25) == 0 && e.Index >= r.upgradeIndex {
 			s, v := must(dir.CreateSnapshot(m.Index(), 1, raft.Configuration{})), m.Publish()
 			check(v.Dump(s))
 			v.Release()

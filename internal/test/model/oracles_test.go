@@ -317,7 +317,8 @@ func checkWatch(r *run) error {
 			if parent == nil {
 				return fmt.Errorf("index %d: the watch of %v reports a change below a value that is no table", c.Index, paths[c.Watch])
 			}
-			if parent[key] = decode(c.Value); c.Value == nil {
+			parent[key] = decode(c.Value)
+			if c.Value == nil {
 				delete(parent, key)
 			}
 		}

@@ -172,7 +172,8 @@ func apply(m *luafsm.Machine, e raft.Entry, onResult func(i int, result []byte))
 	var results []byte
 	before := m.Charged()
 	m.Apply(e, &luafsm.Results{Each: func(i int, result []byte) {
-		if results = append(results, result...); onResult != nil {
+		results = append(results, result...)
+		if onResult != nil {
 			onResult(i, result)
 		}
 	}})

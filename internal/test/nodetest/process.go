@@ -169,7 +169,8 @@ func (p *Process) Wait(t testing.TB) int {
 // Stop sends SIGTERM and returns the exit code.
 func (p *Process) Stop(t testing.TB) int {
 	t.Helper()
-	if p.AllowExit(); !p.Signal(syscall.SIGTERM) {
+	p.AllowExit()
+	if !p.Signal(syscall.SIGTERM) {
 		t.Fatalf("%s is not running: %s", p.Name, Tail(p.Log(), 3))
 	}
 	return p.Wait(t)
@@ -178,7 +179,8 @@ func (p *Process) Stop(t testing.TB) int {
 // Kill sends SIGKILL, waits for the exit, and reports whether the node was running.
 func (p *Process) Kill() bool {
 	r := p.current()
-	if p.AllowExit(); !p.Signal(os.Kill) {
+	p.AllowExit()
+	if !p.Signal(os.Kill) {
 		return false
 	}
 	<-r.exited
@@ -221,7 +223,8 @@ func (p *Process) nextLine(text string) (string, bool) {
 		if !strings.HasSuffix(line, "\n") {
 			break
 		}
-		if p.awaited += len(line); strings.Contains(line, text) {
+		p.awaited += len(line)
+		if strings.Contains(line, text) {
 			return strings.TrimSuffix(line, "\n"), true
 		}
 	}

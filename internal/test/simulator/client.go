@@ -317,7 +317,8 @@ func (c *client) again(o *op, f outcome) bool {
 
 // idle schedules the next requests once none are outstanding.
 func (c *client) idle() {
-	if w := c.w; c.open == 0 && !c.once {
+	w := c.w
+	if c.open == 0 && !c.once {
 		w.After(w.between(0, 100*time.Millisecond), c.next)
 	}
 }

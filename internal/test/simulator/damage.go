@@ -137,7 +137,9 @@ func (m *member) lastRecord() (file string, from, to int64) {
 	}
 	const firstRecord = 64 // offset of a segment's first record; see docs/internals/FORMATS.md
 	err = c.Records(func(r *persist.Record) error {
-		file, from, to = r.Segment, r.Offset, r.Offset+r.Bytes
+		file = r.Segment
+		from = r.Offset
+		to = r.Offset + r.Bytes
 		return nil
 	})
 	if err != nil || from <= firstRecord {

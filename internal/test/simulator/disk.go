@@ -29,7 +29,9 @@ type disk struct {
 func (d *disk) powerGoesAfter(n int) { d.arm, d.left = true, n }
 
 func (d *disk) powerBack() {
-	d.arm, d.left, d.dead = false, 0, false
+	d.arm = false
+	d.left = 0
+	d.dead = false
 	d.MemFS.SetFault(d.fault)
 }
 

@@ -106,7 +106,9 @@ func (h *history) record(span uint32, s modelState) {
 
 func (h *history) begin(o *op) {
 	h.ops = append(h.ops, o)
-	o.id, o.floor, o.began = uint64(len(h.ops)), h.highestAnswered, h.w.Now
+	o.id = uint64(len(h.ops))
+	o.floor = h.highestAnswered
+	o.began = h.w.Now
 	if o.session != 0 && o.first == nil {
 		h.calls[[2]uint64{o.session, o.serial}] = o
 	}
@@ -432,7 +434,9 @@ func (h *history) ok(o *op, res command.Result) {
 		h.answeredAt = append(h.answeredAt, answerTime{w.Now, index})
 	}
 	if first := o.call(); len(want) > 0 && !first.known {
-		first.known, first.value, first.ended = true, want[0], w.Now
+		first.known = true
+		first.value = want[0]
+		first.ended = w.Now
 	}
 }
 
@@ -506,7 +510,9 @@ func (h *history) check(m *member) {
 		return
 	}
 	w := h.w
-	commit, term, state := m.Commit(), m.Term(), m.State()
+	commit := m.Commit()
+	term := m.Term()
+	state := m.State()
 	if commit < m.commit {
 		w.fail(neverBack, "%v's commit fell from %d to %d", m, m.commit, commit)
 	}
@@ -523,7 +529,10 @@ func (h *history) check(m *member) {
 		w.stats.Compared++
 	}
 	was, wasTerm := m.state, m.term
-	m.commit, m.state, m.term, m.config = commit, state, term, m.Configuration()
+	m.commit = commit
+	m.state = state
+	m.term = term
+	m.config = m.Configuration()
 	if was != state {
 		w.log("%v is %v in term %d", m, state, term)
 	}

@@ -33,7 +33,9 @@ type tally struct {
 var tallyModel = porcupine.Model{
 	Init: func() any { return int64(0) },
 	Step: func(state, input, output any) (bool, any) {
-		n, in, out := state.(int64), input.(tally), output.(tally)
+		n := state.(int64)
+		in := input.(tally)
+		out := output.(tally)
 		if in.adds {
 			n++
 		}

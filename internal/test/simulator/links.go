@@ -89,7 +89,9 @@ func (m *member) configureTimeout(c *raft.Config) {
 		timeout = pick(m.w.rng, 0, short, short)
 	}
 	fixed := replica.RaftConfig(timeout.Milliseconds(), false)
-	c.ElectionTicks, c.HeartbeatTicks, c.FixedElectionTimeout = fixed.ElectionTicks, fixed.HeartbeatTicks, fixed.FixedElectionTimeout
+	c.ElectionTicks = fixed.ElectionTicks
+	c.HeartbeatTicks = fixed.HeartbeatTicks
+	c.FixedElectionTimeout = fixed.FixedElectionTimeout
 }
 
 // measure sets the member's round-trip time, like the node's watchRoundTrips.

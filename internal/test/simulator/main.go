@@ -54,7 +54,7 @@ func main() {
 		return
 	}
 	if *verbose {
-		_, err := tell(*seed, func(line string) { fmt.Println(line) })
+		_, err := playTraced(*seed, func(line string) { fmt.Println(line) })
 		if err != nil {
 			fmt.Fprintln(os.Stderr, report(*seed, err))
 			os.Exit(1)
@@ -91,12 +91,16 @@ func checkFlags(seed, seeds uint64, verbose bool) error {
 
 func play(seed uint64) (*world, error) { return end(newWorld(seed, false, nil)) }
 
-// tell is like play, but also records a trace.
-func tell(seed uint64, print func(string)) (*world, error) { return end(newWorld(seed, true, print)) }
+// playTraced is like play, but also records a trace.
+func playTraced(seed uint64, print func(string)) (*world, error) {
+	return end(newWorld(seed, true, print))
+}
 
 func end(w *world) (*world, error) {
 	err := w.run()
-	w.stats.Seeds, w.stats.Simulated, w.stats.Events = 1, w.Now, w.Count
+	w.stats.Seeds = 1
+	w.stats.Simulated = w.Now
+	w.stats.Events = w.Count
 	return w, err
 }
 
@@ -135,7 +139,7 @@ func playAll(first, seeds uint64, failed func(seed uint64, err error) bool) (tot
 // and the command that reproduces it.
 func report(seed uint64, err error) string {
 	events := ""
-	if w, again := tell(seed, nil); again != nil {
+	if w, again := playTraced(seed, nil); again != nil {
 		events = w.lastEvents() + "\n"
 	} else {
 		events = "the seed did not fail again: it is not all that decides\n"

@@ -90,7 +90,9 @@ func runWithBugs() error {
 		return err
 	}
 	run := exec.Command("go", append([]string{"run", "-overlay", file, "./internal/test/simulator"}, os.Args[1:]...)...)
-	run.Dir, run.Stdout, run.Stderr = root, os.Stdout, os.Stderr
+	run.Dir = root
+	run.Stdout = os.Stdout
+	run.Stderr = os.Stderr
 	if err := run.Run(); err != nil {
 		return fmt.Errorf("with planted bugs: %w", err)
 	}

@@ -19,7 +19,9 @@ type network struct {
 }
 
 func (n *network) init(w *world) {
-	n.w, n.cut, n.routes = w, map[[2]raft.ID]bool{}, map[[2]raft.ID]*route{}
+	n.w = w
+	n.cut = map[[2]raft.ID]bool{}
+	n.routes = map[[2]raft.ID]*route{}
 }
 
 // send sends a peer message, and returns false if the connection is known to be broken.

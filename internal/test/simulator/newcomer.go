@@ -137,7 +137,9 @@ func (n *newcomer) members() (list []gossip.Member) {
 		m := n.rumors[name].Member
 		m.Alive = n.r.Now-n.rumors[name].at < deadAfter
 		if n.meta.Legacy {
-			m.Meta.Seats, m.Meta.Heard, m.Meta.Legacy = "", "", true
+			m.Meta.Seats = ""
+			m.Meta.Heard = ""
+			m.Meta.Legacy = true
 			if !m.Alive && m.Meta.Cluster != "" {
 				continue
 			}
@@ -186,7 +188,9 @@ func (n *newcomer) decide() {
 func (n *newcomer) belong(cluster string, founding raft.Configuration) {
 	r := n.r
 	r.log("%v belongs to cluster %.8s, and bootstraps {%v}", n, cluster, founding)
-	n.meta.Cluster, n.meta.HasData, n.meta.Heard = cluster, true, ""
+	n.meta.Cluster = cluster
+	n.meta.HasData = true
+	n.meta.Heard = ""
 	core := replica.RaftConfig(0, false)
 	core.ID, core.Seed = n.meta.ID, r.rng.Uint64()
 	p, _, err := virtual.Start(&r.Time, n, virtual.Config{
@@ -226,7 +230,9 @@ func (n *newcomer) peersCluster() string {
 
 // Send implements virtual.Host. A node that has no cluster joins on the first message from a member.
 func (n *newcomer) Send(id raft.ID, msg wire.PeerMessage) bool {
-	r, to, cluster := n.r, n.r.node(id), n.peersCluster()
+	r := n.r
+	to := n.r.node(id)
+	cluster := n.peersCluster()
 	if to == nil || cluster == "" || !r.connected(n, to) {
 		return false
 	}

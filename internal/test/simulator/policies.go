@@ -39,7 +39,9 @@ func (p *profile) drawPolicies(r *rand.Rand) {
 		p.WrongClock = pick(r, 0, 0, year, -year)
 	}
 	if p.Unattended && p.DeadAfter != 0 && p.Voters >= 3 && p.Voters < membersMax { // add a spare member, and pause nodes for longer than DeadAfter
-		p.Joiners, p.Expect, p.PauseEvery = max(p.Joiners, 1), 0, 3*time.Second
+		p.Joiners = max(p.Joiners, 1)
+		p.Expect = 0
+		p.PauseEvery = 3 * time.Second
 	}
 }
 

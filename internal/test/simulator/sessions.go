@@ -61,7 +61,9 @@ const (
 
 // open opens a session for a user and returns the number of sessions evicted.
 func (s *sessions) open(id uint64, user string, now int64, version int) (pushed int) {
-	s.floors[id], s.used[id], s.owner[id] = 0, now, user
+	s.floors[id] = 0
+	s.used[id] = now
+	s.owner[id] = user
 	for s.most != 0 && len(s.used) > s.most {
 		victim := s.fairVictim(id, now)
 		if version < fairSince {

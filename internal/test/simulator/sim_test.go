@@ -45,22 +45,22 @@ func TestSeeds(t *testing.T) {
 	if missing := total.missing(); seeds >= seedsThorough && len(missing) > 0 {
 		t.Errorf("never happened in %d seeds: %s", seeds, strings.Join(missing, ", "))
 	}
-	if rare := total.rare(faultsPerClassMin); seeds >= faultCheckSeedsMin && len(rare) > 0 {
+	if rare := total.rareFaults(faultsPerClassMin); seeds >= faultCheckSeedsMin && len(rare) > 0 {
 		t.Errorf("less than %d times in %d seeds: %s", faultsPerClassMin, seeds, strings.Join(rare, ", "))
 	}
 }
 
 // Failures must be reproducible, so two runs with the same seed must produce the same trace of
-// events. The function tell runs a seed and records its trace. A run by the function play, which
+// events. The function playTraced runs a seed and records its trace. A run by the function play, which
 // records no trace, must have the same number of events and reach the same log index.
 func TestSameSeedGivesSameTrace(t *testing.T) {
 	effort.Long(t)
 	for seed := uint64(1); seed <= effort.Pick[uint64](1, 3, 6); seed++ {
-		a, err := tell(seed, nil)
+		a, err := playTraced(seed, nil)
 		if err != nil {
 			t.Fatal(report(seed, err))
 		}
-		b, _ := tell(seed, nil)
+		b, _ := playTraced(seed, nil)
 		c, _ := play(seed)
 		if a.hash != b.hash || a.Count != b.Count || a.Count != c.Count || a.history.top() != c.history.top() {
 			t.Errorf("seed %d: stories %x and %x; %d, %d and %d events, %d and %d indexes", seed, a.hash, b.hash, a.Count, b.Count, c.Count,

@@ -164,8 +164,8 @@ func (s *stats) missing() []string {
 	return out
 }
 
-// rare returns the fault classes whose count is below the given number.
-func (s *stats) rare(than int) []string {
+// rareFaults returns the fault classes whose count is below the given number.
+func (s *stats) rareFaults(than int) []string {
 	var out []string
 	for _, r := range s.rows() {
 		if r.fault() && *r.count < than {

@@ -72,7 +72,8 @@ func (w *world) succeed(ops []*op) {
 		for o.outcome == waiting {
 			w.runUntil(w.Now + 10*time.Millisecond)
 		}
-		if some = some || o.outcome == happened; o.outcome == unknown {
+		some = some || o.outcome == happened
+		if o.outcome == unknown {
 			w.fail(staysLive, "%v of %d bytes at %v has an unknown outcome", o, o.padding, o.to)
 		}
 	}
@@ -86,7 +87,8 @@ func (w *world) readsPromptly(m *member) {
 	o := &op{kind: opCounter}
 	(&client{w: w, once: true}).ask(o, m)
 	limit := 2*w.profile.RoundTrip + 2*routerQueue + 4*w.profile.SaveMax + 20*time.Millisecond
-	if w.runUntil(w.Now + limit); o.outcome != happened {
+	w.runUntil(w.Now + limit)
+	if o.outcome != happened {
 		w.fail(staysLive, "%v at %v is not answered within %v", o, m, limit)
 	}
 }

@@ -85,7 +85,8 @@ func (c *Console) draft(ctx context.Context, l location) (draft, error) {
 		return draft{}, err
 	}
 	d := draft{Path: target, Digest: digestOf(value)}
-	if r := codec.NewReader(value); kindOf(value) == kindString {
+	r := codec.NewReader(value)
+	if kindOf(value) == kindString {
 		d.Text = r.String()
 		d.IsText = d.Text == tty.Harmless(d.Text) // else a browser would change it, as it does \r\n
 	}
@@ -170,7 +171,8 @@ const equalWithNaN = `function(...) local function same(a, b) ` +
 	`end return same(...) end`
 
 func hasNaN(value []byte) bool {
-	if r := codec.NewReader(value); kindOf(value) == kindNumber {
+	r := codec.NewReader(value)
+	if kindOf(value) == kindNumber {
 		return math.IsNaN(r.Number())
 	}
 	return slices.ContainsFunc(slices.AppendSeq(elementsOf(value), maps.Values(fieldsOf(value))), hasNaN)

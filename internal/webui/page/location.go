@@ -33,7 +33,8 @@ func (l location) keys() (path command.Path, err error) {
 // keyText writes any key so that parseKey restores it. That is Lua notation, but a string loses its
 // quotes unless it could then be mistaken for another key.
 func keyText(encoded []byte) string {
-	if r := codec.NewReader(encoded); kindOf(encoded) == kindString {
+	r := codec.NewReader(encoded)
+	if kindOf(encoded) == kindString {
 		quoted := lualib.PrintableLiteral(r.String())
 		if bare := quoted[1 : len(quoted)-1]; isBare(bare) && !strings.ContainsAny(bare, `\ `) {
 			return bare
@@ -77,7 +78,8 @@ func literalOf(key []byte) string {
 
 // indexOf returns the Lua that reads a key of a table, such as .name or [5].
 func indexOf(key []byte) string {
-	if r := codec.NewReader(key); kindOf(key) == kindString {
+	r := codec.NewReader(key)
+	if kindOf(key) == kindString {
 		if name := r.String(); lualib.IsName(name) {
 			return "." + name
 		}

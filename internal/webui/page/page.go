@@ -139,7 +139,8 @@ func Serve(ctx context.Context, l net.Listener, h http.Handler) error {
 	const headTimeout = 5 * time.Second
 	s := http.Server{Handler: h, ReadHeaderTimeout: headTimeout}
 	defer context.AfterFunc(ctx, func() { s.Close() })()
-	if err := s.Serve(l); ctx.Err() == nil {
+	err := s.Serve(l)
+	if ctx.Err() == nil {
 		return err
 	}
 	return nil

@@ -340,7 +340,8 @@ func TestCrossOriginPage(t *testing.T) {
 	h := Handler(Play, stubAsker{}, "SECRET")
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		resp := httptest.NewRecorder()
-		if h.ServeHTTP(resp, r); r.Method == "POST" && resp.Code == http.StatusOK {
+		h.ServeHTTP(resp, r)
+		if r.Method == "POST" && resp.Code == http.StatusOK {
 			reached.Add(1)
 		}
 		w.WriteHeader(resp.Code)

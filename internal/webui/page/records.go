@@ -186,7 +186,9 @@ func (r *tableReader) query(ctx context.Context, q command.PageQuery) (command.T
 		result client.Result
 		err    error
 	}
-	q.Object, q.Path, q.Bytes = r.object, r.path, queryBytes
+	q.Object = r.object
+	q.Path = r.path
+	q.Bytes = queryBytes
 	done := make(chan outcome, 1)
 	deadline, _ := ctx.Deadline()
 	r.client.DoContext(ctx, wire.OpQuery, wire.Stale, max(time.Until(deadline), time.Millisecond), command.AppendPageQuery(nil, q), func(res client.Result, err error) {

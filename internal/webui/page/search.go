@@ -104,7 +104,8 @@ func (c *Console) startSearch(ctx context.Context, q searchQuery) (s *search, er
 	go func() {
 		defer close(s.done)
 		defer cursor.Close()
-		if err := s.Scan(ctx, cursor, s.path, first); ctx.Err() == nil {
+		err := s.Scan(ctx, cursor, s.path, first)
+		if ctx.Err() == nil {
 			s.err = err
 		}
 	}()

@@ -29,7 +29,8 @@ type sample struct {
 
 func sampleOf(v *top.View, s *client.Status) sample {
 	out := sample{Memory: map[string]int64{}}
-	if rate := v.Rate; v.Seconds > 0 { // a copy, so that the sample doesn't retain the view
+	rate := v.Rate
+	if v.Seconds > 0 { // a copy, so that the sample doesn't retain the view
 		out.Calls = &rate.CallsPerSecond
 		out.Failed = &rate.FailedPerSecond
 		out.P99 = rate.P99Ms

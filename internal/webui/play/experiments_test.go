@@ -100,7 +100,8 @@ func TestMinorityEntry(t *testing.T) {
 	}
 	g.awaitSettled("value = 1")
 	g.advanceUntil("one row for index 6", func() bool { return strings.Count(g.logView(), "\n6 ") == 1 })
-	if g.awaitLogRow(`6 new leader ccc`); g.output.String() != "out 1\nend \n" {
+	g.awaitLogRow(`6 new leader ccc`)
+	if g.output.String() != "out 1\nend \n" {
 		t.Errorf("%s", g.output.String())
 	}
 }

@@ -189,7 +189,9 @@ func (p *Play) answer(ctx context.Context, r *Request, a *Answer) error {
 			return err
 		}
 		r.World, p.fresh = p.number, false
-		p.lastSent.log, p.lastSent.objects, p.known = nil, nil, nil
+		p.lastSent.log = nil
+		p.lastSent.objects = nil
+		p.known = nil
 	}
 	g := p.game
 	if g == nil || r.World != p.number {
@@ -234,7 +236,9 @@ func ms(d time.Duration) float64 { return math.Round(float64(d)/1e4) / 100 }
 func (p *Play) picture(a *Answer) {
 	g := p.game
 	nodes := g.Look()
-	a.Now, a.Cut, a.Lines = ms(g.Elapsed()), g.CutLinks(), g.prompt.Take()
+	a.Now = ms(g.Elapsed())
+	a.Cut = g.CutLinks()
+	a.Lines = g.prompt.Take()
 	if err := g.Err(); err != nil {
 		a.Error = err.Error()
 	}

@@ -121,7 +121,8 @@ func TestNewPageReplacesOld(t *testing.T) {
 	if got := string(g.play.Ask(t.Context(), b)); !strings.Contains(got, `"error":"elsewhere"`) {
 		t.Errorf("the old page: %s", got)
 	}
-	if g.run("counter:inc()"); len(g.lastResponse.Nodes) != 5 {
+	g.run("counter:inc()")
+	if len(g.lastResponse.Nodes) != 5 {
 		t.Errorf("%d nodes", len(g.lastResponse.Nodes))
 	}
 }
@@ -154,7 +155,8 @@ func TestTypicalVisit(t *testing.T) {
 		return strings.HasSuffix(g.logView(), "counter:inc() ccc\n")
 	})
 	g.send(Request{Op: "cut", Name: "n1", Other: "n2"})
-	if g.run("counter:inc()"); len(g.lastResponse.Cut) != 1 {
+	g.run("counter:inc()")
+	if len(g.lastResponse.Cut) != 1 {
 		t.Errorf("cut: %v", g.lastResponse.Cut)
 	}
 	g.send(Request{Op: "mend", Name: "n1", Other: "n2"})

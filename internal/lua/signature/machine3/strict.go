@@ -101,7 +101,8 @@ func (s *Strict) each(script string, from, to int, wanted func(tag string) bool,
 		line := s.lines[script][i]
 		at, ok := comment(line)
 		if !ok {
-			if tag = ""; len(generic) > 0 {
+			tag = ""
+			if len(generic) > 0 {
 				generic = map[string]bool{}
 			}
 			continue

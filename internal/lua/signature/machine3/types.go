@@ -151,7 +151,8 @@ func (types declared) inherit(name string, parents map[string][]string) {
 		has[f.Name] = true
 	}
 	for _, p := range of {
-		if types.inherit(p, parents); types[p].Kind == signature.Record || types[p].Kind == signature.Map {
+		types.inherit(p, parents)
+		if types[p].Kind == signature.Record || types[p].Kind == signature.Map {
 			allow(&t, types[p].Of)
 		}
 		for _, f := range types[p].Fields {

@@ -172,7 +172,8 @@ func TestStalledTransfers(t *testing.T) {
 	mock := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, again := stalled.LoadOrStore(r.URL.Path, true)
 		if r.Method == http.MethodPut {
-			if io.Copy(io.Discard, r.Body); !again {
+			io.Copy(io.Discard, r.Body)
+			if !again {
 				<-end
 			}
 			return

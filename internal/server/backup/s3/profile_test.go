@@ -32,7 +32,8 @@ func TestMain(m *testing.M) {
 		os.Setenv(strings.ToLower(name), value)
 	}
 	code := m.Run()
-	if proxy.Close(); escaped.Load() {
+	proxy.Close()
+	if escaped.Load() {
 		code = 1
 	}
 	os.Exit(code)

@@ -57,7 +57,8 @@ type download struct {
 func (d *download) Read(p []byte) (int, error) {
 	for attempt := 1; ; attempt++ {
 		n, err := d.ReadCloser.Read(p)
-		if d.offset += int64(n); n > 0 || err == nil {
+		d.offset += int64(n)
+		if n > 0 || err == nil {
 			return n, nil // the next Read will hit the error again
 		}
 		if err == io.EOF && d.offset < d.info.Size { // a response without a length can end anywhere

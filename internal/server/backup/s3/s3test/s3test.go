@@ -50,7 +50,9 @@ func Start(t testing.TB) (env []string) {
 	}
 	var log strings.Builder
 	weed := exec.Command("weed", args...)
-	weed.Dir, weed.Env, weed.Stderr = dir, []string{"HOME=" + dir}, &log
+	weed.Dir = dir
+	weed.Env = []string{"HOME=" + dir}
+	weed.Stderr = &log
 	if err := weed.Start(); err != nil {
 		t.Fatal(err)
 	}
