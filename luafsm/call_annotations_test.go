@@ -146,7 +146,8 @@ func TestLanguageServerAgrees(t *testing.T) {
 	warned := map[int]bool{}
 	for _, warnings := range files {
 		for _, w := range warnings {
-			if warned[w.Range.Start.Line] = true; invalidCalls[w.Range.Start.Line] == "" {
+			warned[w.Range.Start.Line] = true
+			if invalidCalls[w.Range.Start.Line] == "" {
 				t.Errorf("%s: %s", lines[w.Range.Start.Line], w.Message)
 			}
 		}
@@ -382,7 +383,8 @@ func checkRecordedAnnotations(t *testing.T, version int, misses [][2]string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := strings.Split(b.String(), "\n"); b.String() != string(want) {
+	got := strings.Split(b.String(), "\n")
+	if b.String() != string(want) {
 		for i, line := range strings.Split(string(want), "\n") {
 			if i >= len(got) || got[i] != line {
 				t.Fatalf("line %d differs; all results:\n%s", i+1, b.String())

@@ -79,7 +79,9 @@ func (p *program) readContracts(c *code) error {
 		readings[script] = r
 	}
 	if c.readings == nil {
-		c.readings, c.inherited, c.undated = readings, nil, nil
+		c.readings = readings
+		c.inherited = nil
+		c.undated = nil
 	}
 	return nil
 }

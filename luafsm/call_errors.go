@@ -99,7 +99,10 @@ func (p *program) report(failed func(Failure), f Failure, fields, result []byte)
 	}
 	d.Reset(fields)
 	if o, mt, unknown := p.target(&d, ""); unknown == nil {
-		f.Object, f.Method, f.Prototype, f.Args = o.name, mt.name, p.class(o).name, d.Rest()
+		f.Object = o.name
+		f.Method = mt.name
+		f.Prototype = p.class(o).name
+		f.Args = d.Rest()
 		failed(f)
 	}
 }

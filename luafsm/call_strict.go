@@ -55,7 +55,8 @@ func (c *contract) check(x *exec, i int, v lua.LValue) error {
 		k.format = signature.Type.Escaped
 	}
 	fits := k.field(param, v)
-	if k.charge(); k.err != nil || fits {
+	k.charge()
+	if k.err != nil || fits {
 		return k.err
 	}
 	name := param.Name
@@ -107,7 +108,9 @@ func (k *checker) value(t *signature.Type, v lua.LValue) bool {
 		}
 		want := k.format(resolved)
 		k.steps += len(want) / annotationBytesPerStep
-		k.path, k.want, k.got = "", shown(want), rejected(v)
+		k.path = ""
+		k.want = shown(want)
+		k.got = rejected(v)
 	}
 	return false
 }
@@ -116,7 +119,8 @@ func (k *checker) value(t *signature.Type, v lua.LValue) bool {
 // table types that failed only because of v's contents.
 func (k *checker) fits(t *signature.Type, v lua.LValue, aliases int, inside *int) bool {
 	if k.steps++; k.steps >= chargeEvery {
-		if k.charge(); k.err != nil {
+		k.charge()
+		if k.err != nil {
 			return false
 		}
 	}
@@ -135,7 +139,7 @@ func (k *checker) fits(t *signature.Type, v lua.LValue, aliases int, inside *int
 		return ok && math.Abs(float64(n)) <= math.MaxFloat64
 	case signature.Integer:
 		n, ok := v.(lua.LNumber)
-		return ok && whole(math.Abs(float64(n)))
+		return ok && isSafeUint(math.Abs(float64(n)))
 	case signature.Literal:
 		k.steps += len(t.Text) / compareBytes
 		return isLiteral(v, t.Value)
@@ -215,8 +219,9 @@ func (k *checker) table(t *signature.Type, table *state.Table) bool {
 // other checks a table entry that is not a declared field or tuple element.
 func (k *checker) other(t *signature.Type, table *state.Table, key, v lua.LValue) bool {
 	n, _ := key.(lua.LNumber)
-	isIndex := n >= 1 && whole(float64(n))
-	switch k.steps += len(t.Fields) / fieldsPerStep; {
+	isIndex := n >= 1 && isSafeUint(float64(n))
+	k.steps += len(t.Fields) / fieldsPerStep
+	switch {
 	case t.Kind == signature.List && isIndex:
 		if hole := table.Len(nil) + 1; float64(n) > float64(hole) && !k.value(&t.Of[0], lua.LNil) {
 			k.want, k.got = "a list without gaps", fmt.Sprintf("nil at [%d]", hole)
@@ -283,7 +288,7 @@ func pathStep(key lua.LValue) string {
 func rejected(v lua.LValue) string {
 	n, ok := v.(lua.LNumber)
 	switch f := math.Abs(float64(n)); {
-	case !ok || whole(f):
+	case !ok || isSafeUint(f):
 		return typeName(v)
 	case math.IsNaN(f):
 		return "NaN"

@@ -18,7 +18,8 @@ func TestRootsAgainstMap(t *testing.T) {
 		name, before := fmt.Sprint(random.IntN(400)), r
 		was := want[name]
 		r = r.clone()
-		if delete(want, name); random.IntN(4) == 0 {
+		delete(want, name)
+		if random.IntN(4) == 0 {
 			r.remove(name)
 		} else {
 			want[name] = &object{name: name, table: store.NewTable(0, 0)}

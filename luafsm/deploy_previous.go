@@ -49,12 +49,12 @@ func (m *Machine) recordDeploy(p *program, scripts []command.Script, by string) 
 		previous, _ := m.code.source(s.Name)
 		t := m.store.NewTable(0, 4)
 		if m.lastDeployReplaced(s) != nil && !m.limits.has(quirkNoRollbackRecord) {
-			sure(t.SetString("rollback", lua.LTrue))
+			must(t.SetString("rollback", lua.LTrue))
 		}
 		if previous != "" && !m.limits.has(quirkRollbackIsNewSource) {
-			sure(t.SetString("since", lua.LNumber(m.code.rules(s.Name).version)))
+			must(t.SetString("since", lua.LNumber(m.code.rules(s.Name).version)))
 		}
-		sure(t.SetString("index", lua.LNumber(m.current.index)), t.SetString("clock", lua.LNumber(m.clock)), t.SetString("by", lua.LString(by)),
+		must(t.SetString("index", lua.LNumber(m.current.index)), t.SetString("clock", lua.LNumber(m.clock)), t.SetString("by", lua.LString(by)),
 			t.SetString("previous", lua.LString(previous)), deploys.SetString(s.Name, t))
 	}
 	list, kept := deployments(deploys, nil, true), 0
@@ -62,7 +62,7 @@ func (m *Machine) recordDeploy(p *program, scripts []command.Script, by string) 
 	for _, d := range list {
 		if kept += len(d.Previous); kept > previousBytesMax {
 			t, _ := state.TableOf(deploys.GetString(nil, d.Script))
-			sure(t.SetString("previous", lua.LNil))
+			must(t.SetString("previous", lua.LNil))
 		}
 	}
 }

@@ -45,7 +45,8 @@ func TestDeployHistory(t *testing.T) {
 		{command.AppendDrop(nil, 0, 0, "a"), "", ""},
 	} {
 		got := show(r.apply(c.cmd)[0])
-		if r.m = restored(t, r.m); got != c.result || r.formatDeployHistory() != c.history {
+		r.m = restored(t, r.m)
+		if got != c.result || r.formatDeployHistory() != c.history {
 			t.Errorf("index %d: %q with history %q, want %q with %q", r.m.Index(), got, r.formatDeployHistory(), c.result, c.history)
 		}
 	}

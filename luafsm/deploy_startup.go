@@ -62,7 +62,7 @@ func (m *Machine) lineageOf(script string) lineage {
 
 func (m *Machine) setLineage(script string, l lineage) {
 	t := m.store.NewTable(0, 2)
-	sure(t.SetString("sources", lua.LString(l.sources)), t.SetString("offers", lua.LString(l.offers)),
+	must(t.SetString("sources", lua.LString(l.sources)), t.SetString("offers", lua.LString(l.offers)),
 		m.store.Section(sectionLineage).SetString(script, t))
 }
 

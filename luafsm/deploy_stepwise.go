@@ -67,20 +67,20 @@ func readMigration(section *state.Table, view *state.Version, object string) (g 
 func (m *Machine) putMigration(object string, g *migration) {
 	running, halted := m.store.Section(sectionMigrating), m.store.Section(sectionHalted)
 	if running.Count(nil)+halted.Count(nil) > 0 {
-		sure(running.SetString(object, lua.LNil), halted.SetString(object, lua.LNil))
+		must(running.SetString(object, lua.LNil), halted.SetString(object, lua.LNil))
 	}
 	if g == nil {
 		return
 	}
 	t := m.store.NewTable(0, 4)
-	sure(t.SetString("from", lua.LNumber(g.from)), t.SetString("steps", lua.LNumber(g.steps)), t.SetString("cursor", lua.LString(g.cursor)))
+	must(t.SetString("from", lua.LNumber(g.from)), t.SetString("steps", lua.LNumber(g.steps)), t.SetString("cursor", lua.LString(g.cursor)))
 	if g.waits != "" {
-		sure(t.SetString("waits", lua.LString(g.waits)))
+		must(t.SetString("waits", lua.LString(g.waits)))
 	}
 	if g.err == "" {
-		sure(running.SetString(object, t))
+		must(running.SetString(object, t))
 	} else {
-		sure(t.SetString("error", lua.LString(g.err)), halted.SetString(object, t))
+		must(t.SetString("error", lua.LString(g.err)), halted.SetString(object, t))
 	}
 }
 
@@ -121,7 +121,9 @@ func (p *program) step(o *object, g *migration) error {
 	if d == nil || d.migrate == nil { // in a malformed dump
 		return &failure{command.CodeNotFound, o.name + " has no function migrate"}
 	}
-	x.mode, x.object, x.stepping = modeReplicated, o.name, o.name
+	x.mode = modeReplicated
+	x.object = o.name
+	x.stepping = o.name
 	defer func() { x.stepping = "" }()
 	defer x.setUnattended(true)()
 	var next []byte
@@ -140,7 +142,8 @@ func (p *program) step(o *object, g *migration) error {
 			g.givenUp = reason
 			p.noteGivenUp(o, cursor, reason)
 		}
-		if x.L.Pop(2); errors.As(err, new(*failure)) {
+		x.L.Pop(2)
+		if errors.As(err, new(*failure)) {
 			x.raise(err)
 		} else if err != nil {
 			throwf(x.L, "%s:migrate: the cursor it returned: %v", o.name, err)
@@ -149,7 +152,8 @@ func (p *program) step(o *object, g *migration) error {
 	if err != nil {
 		return err
 	}
-	if g.cursor, g.steps = string(next), g.steps+1; len(next) == 0 {
+	g.cursor, g.steps = string(next), g.steps+1
+	if len(next) == 0 {
 		return p.hidden(o)
 	}
 	return nil
@@ -268,15 +272,16 @@ func (m *Machine) migrateTick() bool {
 	}
 	for used := 0; used < m.limits.instructions/tickBudgetPart && running.Count(nil) > 0 && !m.prog.broken; used += objectSteps {
 		finished := m.migrateStep(m.nextMigration())
-		if used += m.limits.instructions - m.prog.x.steps; !finished {
+		used += m.limits.instructions - m.prog.x.steps
+		if !finished {
 			break
 		}
 	}
 	m.stepped = raft.Index(m.current.index)
 	m.begin()
-	sure(machine.SetString("stepped", lua.LNumber(m.index)))
+	must(machine.SetString("stepped", lua.LNumber(m.index)))
 	if !m.limits.has(quirkStepsFirst) {
-		sure(machine.SetString(keySteppedTimer, lua.LString(timeKey(m.clock, numberOf(machine, nil, "timer")))))
+		must(machine.SetString(keySteppedTimer, lua.LString(timeKey(m.clock, numberOf(machine, nil, "timer")))))
 	}
 	m.commit()
 	if running.Count(nil) == 0 && m.limits.has(quirkNoWaits) {
@@ -315,9 +320,9 @@ func (m *Machine) migrateStep(key lua.LValue) (over bool) {
 	running, x := m.store.Section(sectionMigrating), m.prog.x
 	g, ok := readMigration(running, nil, key.String())
 	o := m.roots.named(key.String())
-	m.begins(x, m.limits.instructions)
+	m.beginCall(x, m.limits.instructions)
 	if !ok || o == nil { // in a malformed dump
-		sure(running.Set(key, lua.LNil))
+		must(running.Set(key, lua.LNil))
 		m.commit()
 		return true
 	}

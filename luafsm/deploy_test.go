@@ -336,7 +336,8 @@ function T.query:all() return table.concat(self.fired, " ") end
 	var got, want []string
 	for _, f := range strings.Fields(show(r.query(command.AppendQuery(nil, "t", "all", nil)))) {
 		at, drawn, _ := strings.Cut(f, "#")
-		if got = append(got, at); seen[drawn] {
+		got = append(got, at)
+		if seen[drawn] {
 			t.Errorf("%s was drawn twice", drawn)
 		}
 		seen[drawn] = true

@@ -73,9 +73,13 @@ func ownRandom(L *lua.LState) int {
 	default:
 		throwf(L, "wrong number of arguments")
 	}
-	from, to, last := 1.0, checkNumber(L, 1), 1
+	from := 1.0
+	to := checkNumber(L, 1)
+	last := 1
 	if L.GetTop() == 2 {
-		from, to, last = to, checkNumber(L, 2), 2
+		from = to
+		to = checkNumber(L, 2)
+		last = 2
 	}
 	const exact = 1 << 53
 	low, high := lualib.ClampInt(from), lualib.ClampInt(to) // to ±exact

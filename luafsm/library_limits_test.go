@@ -139,7 +139,8 @@ func TestLeaderboardCosts(t *testing.T) {
 		for i := range 100 {
 			costs = append(costs, r.steps("leaderboard", "add", fmt.Sprint("p", i*size/100), 1000))
 		}
-		if slices.Sort(costs); slices.Max(costs) > 5000 {
+		slices.Sort(costs)
+		if slices.Max(costs) > 5000 {
 			t.Errorf("add with %d players: %d steps", size, slices.Max(costs))
 		}
 		return costs[len(costs)/2]

@@ -428,7 +428,8 @@ func TestRateLimiterModel(t *testing.T) {
 			}
 			if have < n {
 				args, seconds := []any{"r", key, n}, (n-have)/rate
-				if patience := float64(rng.Intn(12)); rng.Intn(2) == 0 {
+				patience := float64(rng.Intn(12))
+				if rng.Intn(2) == 0 {
 					args = append(args, patience)
 					if seconds <= patience {
 						tokens[key], updatedAt[key] = have-n, r.clock
@@ -502,7 +503,8 @@ func TestLeaderboardModel(t *testing.T) {
 	}
 	for round := range 7 {
 		var cmds [][]byte
-		switch order := sorted(); round {
+		order := sorted()
+		switch round {
 		case 1, 5: // remove players anywhere
 			for range 2000 {
 				cmds = append(cmds, remove(fmt.Sprintf("p%d", rng.Intn(3000))))

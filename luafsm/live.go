@@ -155,7 +155,9 @@ func (l *Live) join(s *Subscription, key runKey) {
 		l.runs[key] = r
 		l.bytes += r.size()
 	}
-	s.run, s.at, s.loaded = r, len(r.subscriptions), false
+	s.run = r
+	s.at = len(r.subscriptions)
+	s.loaded = false
 	r.subscriptions = append(r.subscriptions, s)
 	if r.behind {
 		l.queue.push(r, r.subscriptions[s.at:]) // if the run has been delayed, repeat it so that s learns why
@@ -189,7 +191,9 @@ func (l *Live) Close(s *Subscription) {
 	n := len(r.subscriptions) - 1
 	last := r.subscriptions[n]
 	r.subscriptions[s.at], last.at = last, s.at
-	r.subscriptions[n], s.run, s.loaded = nil, nil, false
+	r.subscriptions[n] = nil
+	s.run = nil
+	s.loaded = false
 	r.subscriptions = r.subscriptions[:n]
 	if n == 0 {
 		l.discard(r)
@@ -265,7 +269,8 @@ func (l *Live) execute(r *liveRun, caller string) (result []byte, askedCaller bo
 	q.view.Depend(object)
 
 	result = q.method(l.version, &q.run.fields, l.buf[:0])
-	if l.buf = result; cap(result) > keptBufferBytesMax {
+	l.buf = result
+	if cap(result) > keptBufferBytesMax {
 		l.buf = nil
 	}
 	steps := 0

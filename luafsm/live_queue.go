@@ -130,7 +130,8 @@ func shift[T any](queue *[]*T) *T {
 func (q *runQueue) charge(r *liveRun, steps int) {
 	q.spent[r.class] += int64(runSteps + steps)
 	q.served.spent += runSteps + steps
-	if r.class = classCheap; steps > cheapStepsMax {
+	r.class = classCheap
+	if steps > cheapStepsMax {
 		r.class = classExpensive
 	}
 }

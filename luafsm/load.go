@@ -76,12 +76,12 @@ func (m *Machine) beginLoad(id uint64, plan command.LoadPlan) (report []string, 
 	load := m.store.Section(sectionLoad)
 	m.beginWithinQuota()
 	m.clearLoad()
-	sure(load.SetString("id", lua.LNumber(id)),
+	must(load.SetString("id", lua.LNumber(id)),
 		load.SetString("plan", lua.LString(command.AppendLoadPlan(nil, plan))),
 		load.SetString("floor", lua.LNumber(max(plan.Index, m.current.index)+plan.Margin)),
 		load.SetString("expires", lua.LNumber(m.clock+loadIdleMs)))
 	if !m.limits.has(quirkLoadEvicts) {
-		sure(load.SetString(keyLoadReplaces, lua.LNumber(replacedData+replacedFailed)), load.SetString(keyLoadUncounted, lua.LNumber(uncounted)))
+		must(load.SetString(keyLoadReplaces, lua.LNumber(replacedData+replacedFailed)), load.SetString(keyLoadUncounted, lua.LNumber(uncounted)))
 		if warning != "" {
 			report = append(report, warning)
 		}
@@ -154,7 +154,7 @@ func (m *Machine) loadPage(number uint64, page []byte) error {
 	if err := m.store.Section(sectionStaged).MergePage(page); err != nil {
 		return errMalformedLoad
 	}
-	sure(load.SetIndex(int(number), lua.LTrue), load.SetString("expires", lua.LNumber(m.clock+loadIdleMs)))
+	must(load.SetIndex(int(number), lua.LTrue), load.SetString("expires", lua.LNumber(m.clock+loadIdleMs)))
 	return m.tryCommit()
 }
 
@@ -179,7 +179,7 @@ func (m *Machine) commitLoad(names []string) (report []string, err error) {
 	}
 	before := m.roots
 	m.roots = before.clone()
-	m.begins(m.prog.x, m.limits.deploySteps)
+	m.beginCall(m.prog.x, m.limits.deploySteps)
 	m.current.ceiling = ceiling // from before the timers were swapped
 	m.store.Fresh = nil         // a load is not charged for its tables
 	wereMigrating := m.adoptObjects(plan, loaded, swap)
@@ -233,13 +233,13 @@ func (m *Machine) adoptObjects(plan command.LoadPlan, loaded map[string]*object,
 			wereMigrating = append(wereMigrating, name)
 		}
 		o := loaded[name]
-		sure(m.writeMeta(o), m.store.Root().SetString(name, o.table))
+		must(m.writeMeta(o), m.store.Root().SetString(name, o.table))
 		m.roots.put(o)
 	}
 	m.clearLoad()
 	machine := m.store.Section(sectionMachine)
 	inherited := max(int64(plan.Timer), numberOf(machine, nil, keyInherited))
-	sure(machine.SetString("timer", lua.LNumber(swap.lastID)), machine.SetString(keyInherited, lua.LNumber(inherited)))
+	must(machine.SetString("timer", lua.LNumber(swap.lastID)), machine.SetString(keyInherited, lua.LNumber(inherited)))
 	return wereMigrating
 }
 

@@ -145,6 +145,6 @@ func (m *Machine) noteFailedExcess() {
 		excess = lua.LNumber(bytes)
 	}
 	m.begin()
-	sure(m.store.Section(sectionMachine).SetString(keyFailedExcess, excess))
+	must(m.store.Section(sectionMachine).SetString(keyFailedExcess, excess))
 	m.commit()
 }

@@ -55,7 +55,7 @@ func TestLoadBesideRoutineFailures(t *testing.T) {
 
 		var dump bytes.Buffer
 		v := r.m.Publish()
-		sure(v.Dump(&dump))
+		must(v.Dump(&dump))
 		v.Release()
 		if measured, _, err := Measure(&dump, 1); err != nil || measured != r.m.used() {
 			t.Errorf("the dump measures %d bytes, want %d; %v", measured, r.m.used(), err)

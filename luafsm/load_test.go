@@ -23,7 +23,7 @@ func (r *rig) tryExtract(patterns ...string) (e extract, err error) {
 	var dump bytes.Buffer
 	v := r.m.Publish()
 	defer v.Release()
-	sure(v.Dump(&dump))
+	must(v.Dump(&dump))
 	e.plan, e.pages, err = Extract(&dump, patterns, Options{})
 	e.plan.Replace = true
 	return e, err
@@ -220,7 +220,8 @@ func TestLoadRefusals(t *testing.T) {
 		r := rigAt(t, 7) // the last version that limits the number of failed timers
 		r.mustDeploy("shop.lua", tenantScript("version = 2", ""))
 		r.stage(e)
-		if cause(r); r.m.IndexFloor() > 0 {
+		cause(r)
+		if r.m.IndexFloor() > 0 {
 			r.mustRefuse(e.commit(), want)
 		}
 		r.mustRefuse(e.begin(), want)
@@ -269,7 +270,7 @@ func TestUnfinishedLoadIsDiscarded(t *testing.T) {
 	e := from.extract("acme")
 	for name, end := range map[string]func(r *rig){
 		"abort":   func(r *rig) { r.mustApply(command.AppendLoadAbort(nil, 1)) },
-		"restore": func(r *rig) { sure(r.m.Rebase(100)) },
+		"restore": func(r *rig) { must(r.m.Rebase(100)) },
 		"idle": func(r *rig) {
 			for range 2 { // a slow load is not idle
 				r.clock += loadIdleMs - 1

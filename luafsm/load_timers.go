@@ -38,7 +38,7 @@ func (x *exec) timerID(id int64) int64 {
 // noteAlias records the id of the timer t under its alias, if it has one. LNil removes the record.
 func noteAlias(store *state.Store, t *state.Table, id lua.LValue) {
 	if alias := numberOf(t, nil, "alias"); alias != 0 {
-		sure(store.Section(sectionAliases).SetString(ownerKey(textOf(t, nil, "object"), alias), id))
+		must(store.Section(sectionAliases).SetString(ownerKey(textOf(t, nil, "object"), alias), id))
 	}
 }
 
@@ -105,7 +105,7 @@ func (t placedTimer) countedDiscount() int64 {
 
 func (m *Machine) adoptTimer(o *object, id int64, staged *state.Table) placedTimer {
 	t := m.store.NewTable(0, 5)
-	sure(t.SetString("alias", lua.LNumber(numberOf(staged, nil, "alias"))),
+	must(t.SetString("alias", lua.LNumber(numberOf(staged, nil, "alias"))),
 		t.SetString("args", lua.LString(textOf(staged, nil, "args"))),
 		t.SetString("born", lua.LNumber(o.born)),
 		t.SetString("method", lua.LString(textOf(staged, nil, "method"))),
@@ -113,7 +113,7 @@ func (m *Machine) adoptTimer(o *object, id int64, staged *state.Table) placedTim
 	placed := placedTimer{id, numberOf(staged, nil, "due"), sectionTimers, t}
 	if staged.GetString(nil, "failed") != lua.LNil {
 		placed.section = sectionFailed
-		sure(t.SetString("due", lua.LNumber(placed.due)),
+		must(t.SetString("due", lua.LNumber(placed.due)),
 			t.SetString("error", lua.LString(clipError(textOf(staged, nil, "error")))),
 			t.SetString("failed", lua.LNumber(numberOf(staged, nil, "failed"))))
 	}

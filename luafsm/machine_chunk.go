@@ -18,7 +18,7 @@ func (x *exec) inChunk() bool { return x.object == "" && x.mode != modeLoad }
 // execChunk runs a chunk as one call with the budget of a deploy, and appends its result.
 func (m *Machine) execChunk(b []byte, d *codec.Decoder) []byte {
 	x := m.prog.x
-	m.begins(x, m.limits.deploySteps)
+	m.beginCall(x, m.limits.deploySteps)
 	x.object, x.remedy = "", remedyExec
 	defer m.prog.forgetRoutines()
 	start := len(b)
@@ -94,7 +94,8 @@ func (x *exec) callChunk(b []byte, d *codec.Decoder) ([]byte, *failure) {
 	}
 	x.call(n, lua.MultRet)
 	out, err := x.appendValues(b)
-	if x.L.SetTop(0); err != nil {
+	x.L.SetTop(0)
+	if err != nil {
 		return b, &failure{resultCode(err), fmt.Sprintf("%s: result: %v", command.ChunkName, err)}
 	}
 	return out, nil

@@ -82,7 +82,7 @@ func (m *Machine) noteRoomNeeded(machine *state.Table) {
 	if needed > 0 {
 		stored = lua.LNumber(needed)
 	}
-	sure(machine.SetString(keyRoomNeeded, stored))
+	must(machine.SetString(keyRoomNeeded, stored))
 }
 
 // lacksRoom reports whether a machine must pack a state, given the result of Machine.roomNeeded.

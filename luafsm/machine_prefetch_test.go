@@ -58,7 +58,8 @@ func TestQueriesArePrefetchedInGroups(t *testing.T) {
 		lookAheads++
 		return get[:max(len(get)-i%16, 2)]
 	}}
-	if q.Query(v, command.AppendQuery(nil, "t", "size", nil), nil); lookAheads != 0 {
+	q.Query(v, command.AppendQuery(nil, "t", "size", nil), nil)
+	if lookAheads != 0 {
 		t.Errorf("looked at %d upcoming queries without a lookup", lookAheads)
 	}
 	for range 2 * state.PrefetchMax {

@@ -34,7 +34,7 @@ func (m *Machine) ResetClock(toMs int64, times map[string][]string) {
 	m.begin()
 	m.clock = toMs
 	machine := m.store.Section(sectionMachine)
-	sure(machine.SetString("clock", lua.LNumber(toMs)), machine.SetString(keySteppedTimer, lua.LNil))
+	must(machine.SetString("clock", lua.LNumber(toMs)), machine.SetString(keySteppedTimer, lua.LNil))
 	moveClock(machine, keyRoomSince, byMs)
 	m.commit()
 	m.moveTimers(byMs, moved)
@@ -73,7 +73,7 @@ func (tm *timeMove) field(keys []lua.LValue, name string) {
 	if at, ok := t.GetString(nil, name).(lua.LNumber); ok {
 		to := shiftedTime(float64(at), tm.byMs)
 		tm.moved[float64(at)] = to
-		sure(t.SetString(name, lua.LNumber(to)))
+		must(t.SetString(name, lua.LNumber(to)))
 	}
 	tm.m.commit()
 	tm.m.pack()
@@ -102,7 +102,7 @@ func shiftedTime(seconds float64, byMs int64) float64 {
 // moveClock shifts a log clock field of an internal table, if the field is present.
 func moveClock(t *state.Table, field string, byMs int64) {
 	if t.GetString(nil, field) != lua.LNil {
-		sure(t.SetString(field, lua.LNumber(max(numberOf(t, nil, field)+byMs, 0))))
+		must(t.SetString(field, lua.LNumber(max(numberOf(t, nil, field)+byMs, 0))))
 	}
 }
 
@@ -117,7 +117,7 @@ func (m *Machine) moveTimers(byMs int64, moved map[string]map[float64]float64) {
 		moveClock(t.record, "due", byMs)
 		moveClock(t.record, "failed", byMs)
 		if set := timerSet(t.record); len(moved[set.Object]) > 0 {
-			sure(t.record.SetString("args", lua.LString(replaceNumbers(set.Args, moved[set.Object]))))
+			must(t.record.SetString("args", lua.LString(replaceNumbers(set.Args, moved[set.Object]))))
 		}
 		m.placeTimer(t)
 	})

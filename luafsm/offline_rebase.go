@@ -30,13 +30,13 @@ func (m *Machine) Rebase(skip uint64) error {
 	events := m.store.Section(sectionEvents)
 	for seq := ring.last; seq >= ring.first; seq-- {
 		event := events.Get(nil, lua.LNumber(seq))
-		sure(events.Set(lua.LNumber(seq), lua.LNil), events.Set(lua.LNumber(seq+skip), event))
+		must(events.Set(lua.LNumber(seq), lua.LNil), events.Set(lua.LNumber(seq+skip), event))
 	}
 	ring.first, ring.last = ring.first+skip, ring.last+skip
 	from := m.index
 	m.index += raft.Index(skip)
 	m.described = uint64(m.index)
-	sure(ring.write(machine), machine.SetString("timer", lua.LNumber(timer+skip)), machine.SetString("index", lua.LNumber(m.index)),
+	must(ring.write(machine), machine.SetString("timer", lua.LNumber(timer+skip)), machine.SetString("index", lua.LNumber(m.index)),
 		machine.SetString("session_bytes", lua.LNil), m.store.Section(sectionGaps).Set(lua.LNumber(from), lua.LNumber(m.index)))
 	empty(m.store.Section(sectionSessions))
 	empty(m.store.Section(sectionOwned))
@@ -53,7 +53,7 @@ func empty(section *state.Table) {
 		if !ok {
 			return
 		}
-		sure(section.Set(k, lua.LNil))
+		must(section.Set(k, lua.LNil))
 	}
 }
 

@@ -138,7 +138,7 @@ func (t *Tracer) align(as *Effect) {
 	m.clock = as.Clock
 	if m.NewestTimer() != as.TimerBefore {
 		m.begin()
-		sure(m.store.Section(sectionMachine).SetString("timer", lua.LNumber(as.TimerBefore)))
+		must(m.store.Section(sectionMachine).SetString("timer", lua.LNumber(as.TimerBefore)))
 		m.commit()
 	}
 	t.start()
@@ -166,7 +166,10 @@ func (t *Tracer) Refire(as *Effect) *Effect {
 	set, _ := m.timer(id)
 	record, _ := m.timerRecord(id)
 	m.current.index, m.current.seed = as.Index, as.Seed
-	m.current.caller, m.current.user, m.current.acting, m.current.login = 0, "", "", nil
+	m.current.caller = 0
+	m.current.user = ""
+	m.current.acting = ""
+	m.current.login = nil
 	m.current.in.t, m.current.call = nil, nil
 	m.rehearse(as.Index, command.AppendTick(nil))
 	m.fire(timeKey(set.Due, id), set.Due, id, record)
@@ -257,7 +260,7 @@ func (t *Tracer) CopyTimer(id int64, from *Tracer) {
 
 func (t *Tracer) copyRecord(record *state.Table) *state.Table {
 	value, err := t.m.store.Copy(nil, record, state.Limits{}, nil)
-	sure(err)
+	must(err)
 	copied, _ := state.TableOf(value)
 	return copied
 }
@@ -268,13 +271,13 @@ func (t *Tracer) addTimer(id, due int64, record *state.Table, section string) {
 	object, timers := textOf(record, nil, "object"), m.store.Section(section)
 	m.begin()
 	if o := m.roots.named(object); o != nil {
-		sure(record.SetString("born", lua.LNumber(o.born)))
+		must(record.SetString("born", lua.LNumber(o.born)))
 	}
 	if section == sectionTimers {
 		key := timeKey(due, id)
-		sure(timers.SetString(key, record), timers.Set(lua.LNumber(id), lua.LString(key)))
+		must(timers.SetString(key, record), timers.Set(lua.LNumber(id), lua.LString(key)))
 	} else {
-		sure(record.SetString("due", lua.LNumber(due)), timers.Set(lua.LNumber(id), record))
+		must(record.SetString("due", lua.LNumber(due)), timers.Set(lua.LNumber(id), record))
 	}
 	if section == sectionFailed {
 		noteFailed(m.store, m.limits, id, record, true)

@@ -28,7 +28,7 @@ func (v *Version) walk(t *state.Table, parent *Cell, visit func(Cell)) {
 	length := lua.LNumber(t.Len(v.state))
 	t.Each(v.state, func(key, value lua.LValue) bool {
 		n, isNumber := key.(lua.LNumber)
-		inList := isNumber && n >= 1 && n <= length && whole(float64(n))
+		inList := isNumber && n >= 1 && n <= length && isSafeUint(float64(n))
 		cell := Cell{Key: key, Value: value, TableKey: lua.LNil, InList: inList, Parent: parent}
 		if parent != nil {
 			cell.TableKey = parent.Key

@@ -55,7 +55,8 @@ func (o *Memo) compile(scripts []command.Script, lim *limits, charge func(steps 
 		r.charges = append(r.charges, steps)
 		return charge(steps)
 	})
-	if r.list = list; err == nil && len(faults) == 0 {
+	r.list = list
+	if err == nil && len(faults) == 0 {
 		o.mu.Lock()
 		defer o.mu.Unlock()
 		if o.codes == nil || len(o.codes) >= memoMax {

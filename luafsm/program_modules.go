@@ -37,7 +37,7 @@ func (p *program) openModules() {
 		module := builtinModules[name]
 		t := p.x.store.NewTable(0, len(module))
 		for _, field := range slices.Sorted(maps.Keys(module)) {
-			sure(t.SetString(field, module[field]))
+			must(t.SetString(field, module[field]))
 		}
 		t.Freeze()
 		p.modules.builtin[name] = t
@@ -105,14 +105,17 @@ const RequireInMethod = "require: call it at the top of the script; methods can 
 // runChunk runs a script's chunk once and returns its result, or nil if it is still
 // running.
 func (p *program) runChunk(s *compiled) lua.LValue {
-	name, results, outer := s.src.Name, p.modules.results, p.loading
+	name := s.src.Name
+	results := p.modules.results
+	outer := p.loading
 	if result, started := results[name]; started {
 		return result
 	}
 	results[name], p.loading = nil, s.src
 	p.modules.sources[name] = s.src
 	defer func() {
-		if p.loading = outer; results[name] == nil { // the chunk failed; if pcall catches the error, load must run the chunk again
+		p.loading = outer
+		if results[name] == nil { // the chunk failed; if pcall catches the error, load must run the chunk again
 			delete(results, name)
 		}
 	}()

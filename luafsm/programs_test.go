@@ -372,7 +372,8 @@ func TestProgramsWritten(t *testing.T) {
 	}
 	first, n := programRange(t)
 	for seed := first; seed < first+n; seed++ {
-		if _, e := io.WriteString(f, summarizeEffects(seed, runUninterrupted(generate(uint64(seed))))); err == nil {
+		_, e := io.WriteString(f, summarizeEffects(seed, runUninterrupted(generate(uint64(seed)))))
+		if err == nil {
 			err = e
 		}
 	}

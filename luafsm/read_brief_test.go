@@ -25,7 +25,8 @@ func TestBrief(t *testing.T) {
 			t.Errorf("an entry with %q is brief", cmd)
 		}
 	}
-	if r.apply(raise); r.m.Brief(nextEntry(r.m, call)) {
+	r.apply(raise)
+	if r.m.Brief(nextEntry(r.m, call)) {
 		t.Error("a call with a raised budget is brief")
 	}
 }

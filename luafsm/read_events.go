@@ -104,7 +104,7 @@ func (m *Machine) keepEvents(x *exec) {
 			r.first++
 		}
 	}
-	sure(err, r.write(machine))
+	must(err, r.write(machine))
 }
 
 // discardEvents empties the ring, within a transaction. Sequence numbers continue, and a subscriber
@@ -119,7 +119,7 @@ func (m *Machine) discardEvents() {
 	text, _ := events.Get(nil, lua.LNumber(r.last)).(lua.LString)
 	newest, _ := decodeEvent(string(text)) // empty if the dump was malformed
 	empty(events)
-	sure(eventRing{first: r.last + 1, last: r.last, lost: newest.Index}.write(machine))
+	must(eventRing{first: r.last + 1, last: r.last, lost: newest.Index}.write(machine))
 }
 
 func appendEvent(b []byte, e Event) []byte {

@@ -185,7 +185,8 @@ func TestExplainMatchesTheCall(t *testing.T) {
 				t.Fatalf("seed %d entry %d: %s:%s: explained %s, was %s", seed, e.Index, object, method, showChanges(x), showChanges(seen))
 			}
 			v.Release()
-			if changed += len(x.Changes); decodeResult(t, x.Result).Code != command.CodeOK {
+			changed += len(x.Changes)
+			if decodeResult(t, x.Result).Code != command.CodeOK {
 				failed++
 			}
 		}

@@ -32,7 +32,8 @@ func (q *Querier) Try(v *Version, query, dst []byte, steps int) (result []byte, 
 	}
 	q.attempt.most, q.attempt.used = steps, 0
 	result = q.Query(v, query, dst)
-	if q.attempt.most = 0; result == nil {
+	q.attempt.most = 0
+	if result == nil {
 		return nil, steps
 	}
 	return result, q.attempt.used
@@ -45,7 +46,9 @@ func (q *Querier) confine(x *exec) {
 	if q.attempt.print == nil {
 		q.attempt.print = func(string, string) { q.prog.x.raise(errAbandoned) }
 	}
-	x.print, x.reserve, x.credit = q.attempt.print, 0, 0
+	x.print = q.attempt.print
+	x.reserve = 0
+	x.credit = 0
 	x.steps, x.bytes = min(x.steps, q.attempt.most), min(x.bytes, sliceBytes)
 	x.given.steps, x.given.bytes = x.steps, x.bytes
 }

@@ -12,7 +12,7 @@ func TestCloneRunsLikeRestoredMachine(t *testing.T) {
 	for _, version := range []int{6, MachineVersion} {
 		original := mixedTimersRig(t, version)
 		clone, err := original.m.Clone(Options{}, func() error { return nil })
-		sure(err)
+		must(err)
 		pairs := [][2]*rig{
 			{original, {t: t, m: restored(t, original.m), clock: original.clock}},
 			{{t: t, m: clone, clock: original.clock}, {t: t, m: restored(t, original.m), clock: original.clock}},
@@ -28,7 +28,7 @@ func TestCloneRunsLikeRestoredMachine(t *testing.T) {
 		}
 		for i, pair := range pairs {
 			var shared, apart bytes.Buffer
-			sure(pair[0].m.Publish().Dump(&shared), pair[1].m.Publish().Dump(&apart))
+			must(pair[0].m.Publish().Dump(&shared), pair[1].m.Publish().Dump(&apart))
 			if !bytes.Equal(shared.Bytes(), apart.Bytes()) || pair[0].m.used() != pair[1].m.used() {
 				t.Errorf("version %d: machine %d differs from the restored one", version, i)
 			}

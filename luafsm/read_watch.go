@@ -240,7 +240,9 @@ func (m *Machine) Changes() []Change {
 // applies prepares the watches for the next entry. m.watches is nil until the first watch,
 // so a machine without watches skips this work.
 func (w *watches) applies() {
-	w.changes, w.bytes, w.kept = nil, 0, 0
+	w.changes = nil
+	w.bytes = 0
+	w.kept = 0
 	w.mu.Lock()
 	released := w.released
 	w.released = nil
@@ -430,7 +432,8 @@ func pathBytes(path []lua.LValue) []byte {
 
 // seen records the current value at the watched path.
 func (w *Watch) seen(value lua.LValue) {
-	if w.last = value; value.Type() == lua.LTUserData {
+	w.last = value
+	if value.Type() == lua.LTUserData {
 		w.last = nil // nil differs from every value, so a table always counts as changed
 	}
 }

@@ -45,7 +45,8 @@ func (r *watchRig) watchPath(path string) *Watch {
 	parts := strings.Split(path, ".")
 	var keys []lua.LValue
 	for _, p := range parts[1:] {
-		if n := 0; len(p) == 1 && p[0] <= '9' {
+		n := 0
+		if len(p) == 1 && p[0] <= '9' {
 			fmt.Sscan(p, &n) // can't fail, because p is a single digit
 			keys = append(keys, lua.LNumber(n))
 			continue

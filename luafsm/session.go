@@ -66,14 +66,14 @@ type inSession struct {
 // sessionNumber returns the integer in a session's slot, or 0 if the dump was malformed.
 func sessionNumber(t *state.Table, slot int) uint64 {
 	n, _ := t.GetIndex(nil, slot).(lua.LNumber)
-	if !whole(float64(n)) {
+	if !isSafeUint(float64(n)) {
 		return 0
 	}
 	return uint64(n)
 }
 
-// sure panics on an error from an internal write, which must never fail.
-func sure(errs ...error) {
+// must panics on an error from an internal write, which must never fail.
+func must(errs ...error) {
 	for _, err := range errs {
 		if err != nil {
 			panic(fmt.Sprintf("luafsm: internal write failed: %v", err))
@@ -102,7 +102,7 @@ func (m *Machine) dropSession(key string, id uint64) {
 		m.countSessions(loginOf(t), -1)
 		m.noteEnded(t)
 	}
-	sure(sessions.SetString(key, lua.LNil), sessions.Set(lua.LNumber(id), lua.LNil))
+	must(sessions.SetString(key, lua.LNil), sessions.Set(lua.LNumber(id), lua.LNil))
 }
 
 // sessionBytes adds n, which may be negative, to the size of the stored large results, both
@@ -113,7 +113,7 @@ func (m *Machine) sessionBytes(t *state.Table, n int) {
 	}
 	machine := m.store.Section(sectionMachine)
 	all, _ := machine.GetString(nil, "session_bytes").(lua.LNumber)
-	sure(t.SetIndex(atBytes, lua.LNumber(max(int(sessionNumber(t, atBytes))+n, 0))),
+	must(t.SetIndex(atBytes, lua.LNumber(max(int(sessionNumber(t, atBytes))+n, 0))),
 		machine.SetString("session_bytes", max(all+lua.LNumber(n), 0)))
 }
 
@@ -156,18 +156,18 @@ func (m *Machine) openSession(b []byte, h command.Head) []byte {
 	}
 	t := m.store.NewTable(atRing, 0)
 	if chosen {
-		sure(t.SetString(openedField, lua.LNumber(m.current.index)))
+		must(t.SetString(openedField, lua.LNumber(m.current.index)))
 	}
 	if ordered {
-		sure(t.SetString("done", lua.LNumber(0)))
+		must(t.SetString("done", lua.LNumber(0)))
 	}
 	number := id | m.restrictSession(t, h)
 	if m.current.login != nil {
-		sure(t.SetString("login", lua.LString(m.current.login)))
+		must(t.SetString("login", lua.LString(m.current.login)))
 	}
 	m.own(string(m.current.login), timeKey(int64(used), int64(id)), lua.LTrue)
 	m.countSessions(string(m.current.login), 1)
-	sure(t.SetIndex(atFloor, lua.LNumber(0)), t.SetIndex(atUsed, lua.LNumber(used)), t.SetIndex(atBytes, lua.LNumber(0)),
+	must(t.SetIndex(atFloor, lua.LNumber(0)), t.SetIndex(atUsed, lua.LNumber(used)), t.SetIndex(atBytes, lua.LNumber(0)),
 		sessions.Set(lua.LNumber(id), t), sessions.SetString(timeKey(int64(used), int64(id)), lua.LTrue))
 	if !m.limits.has(quirkOwnSessionsEvicted) {
 		m.evictSurplusSessions(id)
@@ -183,10 +183,10 @@ func (m *Machine) restrictSession(t *state.Table, h command.Head) uint64 {
 	switch {
 	case m.limits.has(quirkSessionsOfWholeLogin):
 	case h.OpensPrivate():
-		sure(t.SetString(privateField, lua.LTrue))
+		must(t.SetString(privateField, lua.LTrue))
 		return command.PrivateSession
 	case m.current.acting != "":
-		sure(t.SetString(actingField, lua.LString(m.current.acting)))
+		must(t.SetString(actingField, lua.LString(m.current.acting)))
 	}
 	return 0
 }
@@ -348,8 +348,10 @@ func (m *Machine) renew(t *state.Table, id uint64) {
 		return
 	}
 	sessions := m.store.Section(sectionSessions)
-	before, after, login := timeKey(int64(was), int64(id)), timeKey(int64(now), int64(id)), loginOf(t)
-	sure(sessions.SetString(before, lua.LNil), sessions.SetString(after, lua.LTrue), t.SetIndex(atUsed, lua.LNumber(now)))
+	before := timeKey(int64(was), int64(id))
+	after := timeKey(int64(now), int64(id))
+	login := loginOf(t)
+	must(sessions.SetString(before, lua.LNil), sessions.SetString(after, lua.LTrue), t.SetIndex(atUsed, lua.LNumber(now)))
 	m.own(login, before, lua.LNil)
 	m.own(login, after, lua.LTrue)
 }
@@ -360,11 +362,11 @@ func (m *Machine) acknowledge(t *state.Table, floor uint64) {
 	if floor <= was {
 		return
 	}
-	sure(t.SetIndex(atFloor, lua.LNumber(floor)))
+	must(t.SetIndex(atFloor, lua.LNumber(floor)))
 	n := ringLen(t)
 	for serial := was + 1; serial <= min(floor, was+n); serial++ {
 		if slot, text, of := ringSlot(t, serial, n); of == serial && len(text) > resultSmallBytes {
-			sure(t.SetIndex(slot, lua.LFalse))
+			must(t.SetIndex(slot, lua.LFalse))
 			m.sessionBytes(t, -len(text))
 		}
 	}
@@ -384,7 +386,7 @@ func (m *Machine) keep(in *inSession, result []byte) {
 	if len(m.scratch) > resultSmallBytes {
 		m.sessionBytes(t, len(m.scratch))
 	}
-	sure(t.SetIndex(atRing+int(serial%n), lua.LString(m.scratch)))
+	must(t.SetIndex(atRing+int(serial%n), lua.LString(m.scratch)))
 }
 
 func (m *Machine) fits(t *state.Table, size int) bool {
@@ -406,11 +408,11 @@ func widen(t *state.Table, floor, window uint64) uint64 {
 		n *= 2
 	}
 	for i := range int(n) {
-		sure(t.SetIndex(atRing+i, lua.LFalse))
+		must(t.SetIndex(atRing+i, lua.LFalse))
 	}
 	for _, v := range live {
 		serial, _ := serialOf(v)
-		sure(t.SetIndex(atRing+int(serial%n), v))
+		must(t.SetIndex(atRing+int(serial%n), v))
 	}
 	return n
 }

@@ -54,7 +54,7 @@ func (m *Machine) ownerOf(login string) string {
 // own adds a session to its owner's LRU index, or removes it if the last argument is LNil.
 func (m *Machine) own(login, key string, is lua.LValue) {
 	if owner := m.ownerOf(login); owner != "" {
-		sure(m.store.Section(sectionOwned).SetString(owner+key, is))
+		must(m.store.Section(sectionOwned).SetString(owner+key, is))
 	}
 }
 
@@ -74,12 +74,12 @@ func (m *Machine) countSessions(login string, n int64) {
 	}
 	owners, owner := m.store.Section(sectionOwners), m.ownerOf(login)
 	was := m.sessionCount(owner)
-	sure(owners.SetString(rankKey(owner, was), lua.LNil))
+	must(owners.SetString(rankKey(owner, was), lua.LNil))
 	if was+n <= 0 {
-		sure(owners.SetString(countPrefix+owner, lua.LNil))
+		must(owners.SetString(countPrefix+owner, lua.LNil))
 		return
 	}
-	sure(owners.SetString(countPrefix+owner, lua.LNumber(was+n)), owners.SetString(rankKey(owner, was+n), lua.LTrue))
+	must(owners.SetString(countPrefix+owner, lua.LNumber(was+n)), owners.SetString(rankKey(owner, was+n), lua.LTrue))
 }
 
 // indexOwners completes the indexes in the upgrade that ends quirkOwnSessionsEvicted.
@@ -177,7 +177,7 @@ func (m *Machine) evict(s indexed) {
 
 func (m *Machine) increment(counter string) {
 	machine := m.store.Section(sectionMachine)
-	sure(machine.SetString(counter, lua.LNumber(numberOf(machine, nil, counter)+1)))
+	must(machine.SetString(counter, lua.LNumber(numberOf(machine, nil, counter)+1)))
 }
 
 // evictSurplusSessions enforces the setting "sessions" after a session has been opened. It evicts only

@@ -41,6 +41,6 @@ func (m *Machine) endedChosen() lua.LNumber {
 // noteEnded records the end of a session, if its id was chosen by the client.
 func (m *Machine) noteEnded(session *state.Table) {
 	if opened, _ := session.GetString(nil, openedField).(lua.LNumber); opened > m.endedChosen() {
-		sure(m.store.Section(sectionMachine).SetString(endedField, opened))
+		must(m.store.Section(sectionMachine).SetString(endedField, opened))
 	}
 }

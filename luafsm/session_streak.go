@@ -75,10 +75,10 @@ func (m *Machine) writeStreak() {
 	m.acknowledge(s.t, s.floor)
 	for _, v := range s.kept {
 		serial, _ := serialOf(v)
-		sure(s.t.SetIndex(atRing+int(serial%s.ring), v))
+		must(s.t.SetIndex(atRing+int(serial%s.ring), v))
 	}
 	clear(s.kept)
 	if s.ordered {
-		sure(s.t.SetString("done", s.done))
+		must(s.t.SetString("done", s.done))
 	}
 }

@@ -32,7 +32,8 @@ func BenchmarkApplyIncSession(b *testing.B) {
 				b.StopTimer()
 				for i := range cmds {
 					cmds[i] = inc
-					if serial++; window > 0 {
+					serial++
+					if window > 0 {
 						cmds[i] = command.AppendIn(nil, inc, id, serial, serial-min(serial, window))
 					}
 				}

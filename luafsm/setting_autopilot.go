@@ -63,7 +63,7 @@ func (m *Machine) demoted(b []byte, member raft.ID, is bool) []byte {
 		value = lua.LString(list)
 	}
 	m.begin()
-	sure(m.store.Section(sectionMachine).SetString("demoted", value))
+	must(m.store.Section(sectionMachine).SetString("demoted", value))
 	m.commit()
 	return command.AppendOK(b, m.current.index, nil)
 }
@@ -77,7 +77,8 @@ func (v *Version) settingInfos() []command.SettingInfo {
 	infos := v.limits.infos()
 	for i := range infos {
 		if s := &infos[i]; s.Name == "voters" {
-			if s.Default = float64(v.voters); s.Value == 0 {
+			s.Default = float64(v.voters)
+			if s.Value == 0 {
 				s.Value = s.Default
 			}
 		}

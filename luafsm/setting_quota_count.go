@@ -25,7 +25,7 @@ func (l *limits) countIn(store *state.Store) {
 // keepOldCount sets keyOldCount if the quota needs it, within the transaction of the upgrade that ends quirkNoPacking.
 func (m *Machine) keepOldCount() {
 	if m.limits.quota() > m.limits.derivedQuota {
-		sure(m.store.Section(sectionMachine).SetString(keyOldCount, lua.LTrue))
+		must(m.store.Section(sectionMachine).SetString(keyOldCount, lua.LTrue))
 	}
 }
 
@@ -35,7 +35,7 @@ func (m *Machine) endOldCount() {
 		return
 	}
 	m.begin()
-	sure(m.store.Section(sectionMachine).SetString(keyOldCount, lua.LNil))
+	must(m.store.Section(sectionMachine).SetString(keyOldCount, lua.LNil))
 	m.commit()
 	*m.limits = readLimits(m.store)
 	m.recount()
@@ -56,10 +56,10 @@ func (m *Machine) recount() {
 	settings := m.store.Section(sectionSettings)
 	m.begin()
 	if l.heldQuota > 0 {
-		sure(settings.SetString(command.HeldQuota, lua.LNumber(max(l.heldQuota-fall, 1))))
+		must(settings.SetString(command.HeldQuota, lua.LNumber(max(l.heldQuota-fall, 1))))
 	}
 	if l.defaultQuota > l.derivedQuota {
-		sure(settings.SetString(keyDefaultQuota, lua.LNumber(max(l.defaultQuota-fall, l.derivedQuota))))
+		must(settings.SetString(keyDefaultQuota, lua.LNumber(max(l.defaultQuota-fall, l.derivedQuota))))
 	}
 	m.commit()
 	*m.limits = readLimits(m.store)

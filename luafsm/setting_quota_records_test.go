@@ -41,7 +41,7 @@ func TestRecordsCountByTheMachineVersion(t *testing.T) {
 		}
 		var dump bytes.Buffer
 		v := r.m.Publish()
-		sure(v.Dump(&dump))
+		must(v.Dump(&dump))
 		v.Release()
 		size, objects, err := Measure(&dump, 1)
 		if err != nil || size != r.m.Usage().Bytes || !slices.Equal(objects, r.m.Largest(1)) {

@@ -46,7 +46,8 @@ func TestSmallResultsAreBounded(t *testing.T) {
 	var first, last uint64
 	for c := range clients {
 		r.clock += 1000
-		if last = r.openSession(); c == 0 {
+		last = r.openSession()
+		if c == 0 {
 			first = last
 		}
 		// Use the highest sequence number that a new session accepts. This makes the session's

@@ -104,16 +104,19 @@ func TestDefaultQuotaIsNeverBelowExistingData(t *testing.T) {
 		t.Fatalf("after the upgrade: %+v", raised)
 	}
 	r.call("hoard", "put", "b", 9000)
-	if r.set(command.DerivedQuota, 9000); r.m.Usage().Quota != raised.Quota {
+	r.set(command.DerivedQuota, 9000)
+	if r.m.Usage().Quota != raised.Quota {
 		t.Errorf("the headroom has raised the quota again: %+v", r.m.Usage())
 	}
 	r.call("hoard", "delete", "a")
-	if r.call("hoard", "delete", "b"); !r.m.Usage().Oversized {
+	r.call("hoard", "delete", "b")
+	if !r.m.Usage().Oversized {
 		t.Errorf("without data: %+v", r.m.Usage())
 	}
 	r.set(command.DerivedQuota, 9000)
 	for _, c := range [][2]int64{{50_000, 50_000}, {0, 9000}} {
-		if r.set("state_bytes", float64(c[0])); r.m.Usage().Quota != c[1] {
+		r.set("state_bytes", float64(c[0]))
+		if r.m.Usage().Quota != c[1] {
 			t.Errorf("state_bytes %d: %+v, want a quota of %d", c[0], r.m.Usage(), c[1])
 		}
 	}

@@ -71,7 +71,8 @@ func TestUsers(t *testing.T) {
 		had := r.m.Users()
 		was := maps.Clone(*had)
 		tried := r.m.Digest()
-		if res := decodeResult(t, r.m.DryRun(c.cmd, r.clock, nil)); r.m.Users() != had || r.m.Digest() != tried {
+		res := decodeResult(t, r.m.DryRun(c.cmd, r.clock, nil))
+		if r.m.Users() != had || r.m.Digest() != tried {
 			t.Errorf("%s: the dry run (%s) has changed the users", c.name, show(res))
 		}
 		got := show(r.apply(c.cmd)[0])
@@ -157,9 +158,9 @@ func TestRestoreRejectsMalformedUsers(t *testing.T) {
 		r.m.begin()
 		u := r.m.store.NewTable(0, 0)
 		for i, p := range parts {
-			sure(u.SetIndex(i+1, p))
+			must(u.SetIndex(i+1, p))
 		}
-		sure(r.m.store.Section(sectionUsers).SetString("anna", u))
+		must(r.m.store.Section(sectionUsers).SetString("anna", u))
 		r.m.commit()
 		v := r.m.Publish()
 		var b bytes.Buffer

@@ -189,7 +189,7 @@ func cancel(L *lua.LState) int {
 	timers := x.store.Section(sectionTimers)
 	id := lua.LNumber(checkNumber(L, 1))
 	x.must(x.Steps(timerSteps))
-	if !whole(float64(id)) {
+	if !isSafeUint(float64(id)) {
 		return luastd.Push(L, lua.LFalse)
 	}
 	id = lua.LNumber(x.timerID(int64(id)))
@@ -235,7 +235,7 @@ func (m *Machine) fire(key string, due, id int64, t *state.Table) {
 	}
 	timers := m.store.Section(sectionTimers)
 	m.begin()
-	sure(timers.SetString(key, lua.LNil), timers.Set(lua.LNumber(id), lua.LNil))
+	must(timers.SetString(key, lua.LNil), timers.Set(lua.LNumber(id), lua.LNil))
 	noteOwner(m.store, m.limits, set.Object, id, lua.LNil)
 	noteAlias(m.store, t, lua.LNil)
 	m.commit()
@@ -243,7 +243,8 @@ func (m *Machine) fire(key string, due, id int64, t *state.Table) {
 	if o == nil {
 		return
 	}
-	if m.prog.x.blocker = ""; o.migrating {
+	m.prog.x.blocker = ""
+	if o.migrating {
 		m.prog.x.blocker = o.name
 	}
 	if m.watches != nil {

@@ -76,7 +76,7 @@ func (m *Machine) predictRearm(id int64, batched *batchedChanges) {
 		if !slices.Contains(failureFields, field.String()) {
 			text, _ := value.(lua.LString)
 			bytes += int64(state.EntryBytes + len(field.String()) + len(text))
-			sure(rearmed.Set(field, value))
+			must(rearmed.Set(field, value))
 		}
 		return true
 	})

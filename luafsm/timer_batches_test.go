@@ -64,7 +64,7 @@ func TestTimersChangeInSmallTransactions(t *testing.T) {
 		"load":               func(r *rig) { r.loadAll(r.extract("crowd")) },
 		"extract": func(r *rig) {
 			_, _, err := r.m.Extract([]string{"crowd"})
-			sure(err)
+			must(err)
 		},
 		"end of a migration": func(r *rig) {
 			r.mustApply(deployCommand(crowdScript(2, true, true, "return now() < 1050")))

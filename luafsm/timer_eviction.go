@@ -51,11 +51,11 @@ func noteFailed(store *state.Store, lim *limits, id int64, t *state.Table, faile
 	}
 	before := numberOf(owners, nil, object)
 	uncharged(store, func() {
-		sure(owners.SetString(ownerKey(object, id), listed), ranks.SetString(failedRankKey(object, before), lua.LNil))
+		must(owners.SetString(ownerKey(object, id), listed), ranks.SetString(failedRankKey(object, before), lua.LNil))
 		if total := before + weight; total > 0 {
-			sure(owners.SetString(object, lua.LNumber(total)), ranks.SetString(failedRankKey(object, total), lua.LTrue))
+			must(owners.SetString(object, lua.LNumber(total)), ranks.SetString(failedRankKey(object, total), lua.LTrue))
 		} else {
-			sure(owners.SetString(object, lua.LNil))
+			must(owners.SetString(object, lua.LNil))
 		}
 	})
 }

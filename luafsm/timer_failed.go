@@ -42,14 +42,22 @@ func noteOwner(store *state.Store, lim *limits, object string, id int64, is lua.
 	if lim.has(quirkTimersLost) {
 		return
 	}
-	uncharged(store, func() { sure(store.Section(sectionTimerOwners).SetString(ownerKey(object, id), is)) })
+	uncharged(store, func() { must(store.Section(sectionTimerOwners).SetString(ownerKey(object, id), is)) })
 }
 
 // uncharged runs writes for which the running script is not charged.
 func uncharged(store *state.Store, write func()) {
-	slots, work, moves, bytes, overwritten := store.Slots, store.Work, store.Moves, store.Bytes, store.Overwritten
+	slots := store.Slots
+	work := store.Work
+	moves := store.Moves
+	bytes := store.Bytes
+	overwritten := store.Overwritten
 	write()
-	store.Slots, store.Work, store.Moves, store.Bytes, store.Overwritten = slots, work, moves, bytes, overwritten
+	store.Slots = slots
+	store.Work = work
+	store.Moves = moves
+	store.Bytes = bytes
+	store.Overwritten = overwritten
 }
 
 // eachTimer calls visit for each timer in a section. visit may modify the section.
@@ -82,10 +90,10 @@ func removeTimer(store *state.Store, lim *limits, id int64) (t *state.Table, sec
 		if v == lua.LNil {
 			continue
 		}
-		sure(s.Set(lua.LNumber(id), lua.LNil))
+		must(s.Set(lua.LNumber(id), lua.LNil))
 		if key, pending := v.(lua.LString); pending {
 			v = s.Get(nil, key)
-			sure(s.Set(key, lua.LNil))
+			must(s.Set(key, lua.LNil))
 		}
 		if t, ok := state.TableOf(v); ok {
 			noteOwner(store, lim, textOf(t, nil, "object"), id, lua.LNil)
@@ -94,7 +102,7 @@ func removeTimer(store *state.Store, lim *limits, id int64) (t *state.Table, sec
 				noteFailed(store, lim, id, t, false)
 			}
 			if waits := textOf(t, nil, "waits"); waits != "" {
-				sure(store.Section(sectionTimerWaits).SetString(ownerKey(waits, id), lua.LNil))
+				must(store.Section(sectionTimerWaits).SetString(ownerKey(waits, id), lua.LNil))
 			}
 			return t, section
 		}
@@ -149,9 +157,9 @@ func (m *Machine) placeTimer(t placedTimer) {
 	section := m.store.Section(t.section)
 	if t.section == sectionTimers {
 		key := timeKey(t.due, t.id)
-		sure(section.SetString(key, t.record), section.Set(lua.LNumber(t.id), lua.LString(key)))
+		must(section.SetString(key, t.record), section.Set(lua.LNumber(t.id), lua.LString(key)))
 	} else {
-		sure(section.Set(lua.LNumber(t.id), t.record))
+		must(section.Set(lua.LNumber(t.id), t.record))
 	}
 	noteOwner(m.store, m.limits, textOf(t.record, nil, "object"), t.id, lua.LTrue)
 	noteAlias(m.store, t.record, lua.LNumber(t.id))
@@ -160,7 +168,7 @@ func (m *Machine) placeTimer(t placedTimer) {
 		m.noExcess = false
 	}
 	if waits := textOf(t.record, nil, "waits"); waits != "" {
-		sure(m.store.Section(sectionTimerWaits).SetString(ownerKey(waits, t.id), lua.LTrue))
+		must(m.store.Section(sectionTimerWaits).SetString(ownerKey(waits, t.id), lua.LTrue))
 	}
 }
 
@@ -181,9 +189,9 @@ func (m *Machine) keepFailed(id, due int64, t *state.Table, message, waits strin
 	if few && !park && m.store.Section(sectionFailed).Count(nil) >= failedTimersMax {
 		m.evictOldest()
 	}
-	sure(t.SetString("due", lua.LNumber(due)), t.SetString("failed", lua.LNumber(m.clock)), t.SetString("error", lua.LString(clipError(message))))
+	must(t.SetString("due", lua.LNumber(due)), t.SetString("failed", lua.LNumber(m.clock)), t.SetString("error", lua.LString(clipError(message))))
 	if waits != "" {
-		sure(t.SetString("waits", lua.LString(waits)))
+		must(t.SetString("waits", lua.LString(waits)))
 	}
 	m.placeTimer(placedTimer{id, due, section, t})
 	m.commit()
@@ -212,7 +220,7 @@ func (m *Machine) rearm(id int64) {
 		due = min(due, m.clock) // an earlier release may have set the clock back without adjusting failed timers
 	}
 	for _, field := range failureFields {
-		sure(t.SetString(field, lua.LNil))
+		must(t.SetString(field, lua.LNil))
 	}
 	m.placeTimer(placedTimer{id, due, sectionTimers, t})
 }
@@ -250,7 +258,8 @@ func (v *Version) timerList(d *codec.Decoder) (command.TimerList, error) {
 	paged := d.Left() > 0
 	if paged {
 		r := d.Reader()
-		if after = r.UintIn("timer", 0, 1<<53); r.Err() != nil {
+		after = r.UintIn("timer", 0, 1<<53)
+		if r.Err() != nil {
 			return command.TimerList{}, r.Err()
 		}
 	}
@@ -324,7 +333,7 @@ func textOf(t *state.Table, view *state.Version, field string) string {
 // numberOf returns a non-negative integer field of an internal table, or 0 if there is
 // none.
 func numberOf(t *state.Table, view *state.Version, field string) int64 {
-	if n, ok := t.GetString(view, field).(lua.LNumber); ok && whole(float64(n)) {
+	if n, ok := t.GetString(view, field).(lua.LNumber); ok && isSafeUint(float64(n)) {
 		return int64(n)
 	}
 	return 0

@@ -49,7 +49,7 @@ func (m *Machine) retryPage(first bool) (ids []int64, more bool, err error) {
 		}
 	}
 	m.beginWithinQuota()
-	sure(machine.SetString(keyRetriedTimer, lua.LString(timeKey(last.due, last.id))))
+	must(machine.SetString(keyRetriedTimer, lua.LString(timeKey(last.due, last.id))))
 	return ids, len(ids) < len(timers), m.commitAndRearm(ids, batchedChanges{})
 }
 

@@ -85,9 +85,9 @@ func (m *Machine) awaitRoom() {
 	if least, waiting := machine.GetString(nil, keyRoomLeast).(lua.LNumber); waiting {
 		room = min(room, least)
 	} else {
-		sure(machine.SetString(keyRoomSince, lua.LNumber(m.clock)))
+		must(machine.SetString(keyRoomSince, lua.LNumber(m.clock)))
 	}
-	sure(machine.SetString(keyRoomLeast, room))
+	must(machine.SetString(keyRoomLeast, room))
 	m.commit()
 }
 
@@ -110,7 +110,7 @@ func (m *Machine) wakeForRoom() {
 	}
 	machine := m.store.Section(sectionMachine)
 	m.begin()
-	sure(machine.SetString(keyRoomSince, lua.LNil), machine.SetString(keyRoomLeast, lua.LNil))
+	must(machine.SetString(keyRoomSince, lua.LNil), machine.SetString(keyRoomLeast, lua.LNil))
 	m.wakeMigrations()
 	m.commit()
 	m.wakeTimers(waitRoom)

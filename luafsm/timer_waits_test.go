@@ -121,7 +121,8 @@ func TestAnyDeployRetriesHaltedMigration(t *testing.T) {
 	r.deployScripts(script(2))
 	r.finishMigrations()
 	r.expect("unrelated", r.deployScripts(command.Script{Name: "other.lua", Source: "return 1"}), "a: retrying its halted migration")
-	if r.finishMigrations(); r.migrations().Failed != 1 {
+	r.finishMigrations()
+	if r.migrations().Failed != 1 {
 		t.Fatal("the migration did not halt again")
 	}
 	r.expect("module", r.deployScripts(module("")), "a: retrying its halted migration objects left: 1, "+command.InSteps)
@@ -213,7 +214,8 @@ func TestMigrationWaitsForRoom(t *testing.T) {
 	r.deployScripts(stepwiseScript("a", 1, ""))
 	r.deployScripts(stepwiseScript("a", 2, `self.log = ("x"):rep(500)`))
 	r.fillQuota()
-	if r.finishMigrations(); r.migrations().Failed != 1 {
+	r.finishMigrations()
+	if r.migrations().Failed != 1 {
 		t.Fatal("the migration did not halt")
 	}
 	r.cmd(command.AppendSetting(nil, 0, 0, "state_bytes", 0))
@@ -260,7 +262,8 @@ func TestResetClockMovesFailedTimers(t *testing.T) {
 	r.mustDeploy("jobs.lua", jobsScript)
 	r.call("jobs", "arm", "a")
 	r.fireAll()
-	if r.m.ResetClock(5000, nil); r.timerList().Timers[0].FailedAt != 5000 {
+	r.m.ResetClock(5000, nil)
+	if r.timerList().Timers[0].FailedAt != 5000 {
 		t.Errorf("%+v", r.timerList())
 	}
 }
@@ -290,7 +293,8 @@ func TestRemovedKeyIsForgotten(t *testing.T) {
 	r.call("k", "store")
 	job := weakTable(r.m.roots.named("k").table, "job")
 	r.call("k", "finish")
-	if runtime.GC(); job.Value() != nil {
+	runtime.GC()
+	if job.Value() != nil {
 		t.Error("the removed key is retained")
 	}
 	runtime.KeepAlive(r)
@@ -312,7 +316,8 @@ function K.replicated:clear() self.data = nil end`)
 	data := weakTable(r.m.roots.named("k").table, "data")
 	r.call("k", "visit")
 	r.call("k", "clear")
-	if runtime.GC(); data.Value() != nil {
+	runtime.GC()
+	if data.Value() != nil {
 		t.Error("the deleted table is retained")
 	}
 	runtime.KeepAlive(r)

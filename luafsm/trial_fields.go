@@ -171,7 +171,8 @@ func (m *Machine) findGaps(before *Version) *gapFinder {
 	var definitions []string
 	for _, name := range m.roots.names() {
 		if was, is := before.roots.named(name), m.roots.named(name); was != nil && was.version != is.version && !is.migrating {
-			if objects = append(objects, is); !slices.Contains(definitions, is.class) {
+			objects = append(objects, is)
+			if !slices.Contains(definitions, is.class) {
 				definitions = append(definitions, is.class)
 			}
 		}

@@ -52,7 +52,8 @@ func (v *value) set(to lua.LValue) {
 }
 
 func (v *value) setNumber(n float64) {
-	if v.n = n; v.ref != nil { // avoids a write barrier
+	v.n = n
+	if v.ref != nil { // avoids a write barrier
 		v.ref = nil
 	}
 }
@@ -110,7 +111,9 @@ func (m *vm) push(fn *lua.LFunction, limit int) *frame {
 	}
 	f := &m.frames[m.calls]
 	m.calls++
-	f.fn, f.tails, f.replaced = fn, 0, len(m.replaced)
+	f.fn = fn
+	f.tails = 0
+	f.replaced = len(m.replaced)
 	return f
 }
 
@@ -125,7 +128,8 @@ func (m *vm) grow(end int) {
 	if end > registersMax {
 		m.raise(errStack)
 	}
-	if m.used = end; len(m.stack) < end+window {
+	m.used = end
+	if len(m.stack) < end+window {
 		m.stack = append(m.stack, make([]value, min(2*end, registersMax)+window-len(m.stack))...)
 	}
 }

@@ -59,7 +59,9 @@ func (m *vm) typeOf(s *site, at, nargs int) int {
 
 func (m *vm) concat(s *site, at, nargs int) int {
 	var short [128]byte
-	operands, size, numbers := m.stack[at+1:at+1+nargs], 0, 0
+	operands := m.stack[at+1 : at+1+nargs]
+	size := 0
+	numbers := 0
 	for i := range operands {
 		switch v := operands[i].ref.(type) {
 		case nil:

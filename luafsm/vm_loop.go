@@ -176,7 +176,8 @@ func (m *vm) execute(fn *lua.LFunction, rt *routine, at, nargs int) int {
 		case opForLoop:
 			limit, step := r[in.a+1].n, r[in.a+2].n
 			i := float64(r[in.a].n+step) + 0
-			if r[in.a].n = i; step > 0 && i <= limit || step <= 0 && i >= limit {
+			r[in.a].n = i
+			if step > 0 && i <= limit || step <= 0 && i >= limit {
 				r[in.a+3].setNumber(i)
 				pc += int(in.jump)
 			}
@@ -202,7 +203,9 @@ func (m *vm) execute(fn *lua.LFunction, rt *routine, at, nargs int) int {
 			}
 			return m.leave(f, at, base+int(in.a), end)
 		case opCall, opTailCall:
-			from, n, s := base+int(in.a), int(in.b)-1, in.site
+			from := base + int(in.a)
+			n := int(in.b) - 1
+			s := in.site
 			if n < 0 {
 				n = end - from - 1
 			}
@@ -229,12 +232,18 @@ func (m *vm) execute(fn *lua.LFunction, rt *routine, at, nargs int) int {
 				m.replace(f)
 				m.closeVariables(base)
 				copy(m.stack[at+1:], m.stack[from+1:from+1+n])
-				fn, rt, nargs, base = callee, next, n, m.enter(next, at, n)
-				f.fn, f.base, pc = fn, base, 0
+				fn = callee
+				rt = next
+				nargs = n
+				base = m.enter(next, at, n)
+				f.fn = fn
+				f.base = base
+				pc = 0
 				r, code = (*[window]value)(m.stack[base:]), rt.code
 				continue
 			}
-			if end = from + n; in.op == opTailCall {
+			end = from + n
+			if in.op == opTailCall {
 				return m.leave(f, at, from, end)
 			}
 			r = (*[window]value)(m.stack[base:])

@@ -37,8 +37,11 @@ program:
 				is, m := decodeFirstResult(t, b)
 				if kind := commandKindAt(p.entries[i].Data, k); kind != command.Call {
 					onlyCalls = false
-				} else if compared++; !bytes.Equal(a[:n], b[:m]) {
-					t.Fatalf("program %d, entry %d, command %d:\nversion 2: %s\n%s\nversion 3: %s\n%s", seed, i, k, show(was), was.Traceback, show(is), is.Traceback)
+				} else {
+					compared++
+					if !bytes.Equal(a[:n], b[:m]) {
+						t.Fatalf("program %d, entry %d, command %d:\nversion 2: %s\n%s\nversion 3: %s\n%s", seed, i, k, show(was), was.Traceback, show(is), is.Traceback)
+					}
 				}
 				a, b = a[n:], b[m:]
 			}

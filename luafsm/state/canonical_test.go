@@ -57,7 +57,8 @@ func TestNumbersAreCanonical(t *testing.T) {
 						look(sub)
 					}
 					if n, ok := v.(lua.LNumber); ok {
-						if seen++; math.Float64bits(float64(n)) != c.wants {
+						seen++
+						if math.Float64bits(float64(n)) != c.wants {
 							t.Errorf("%s, %s: %x in the table", c.name, way, math.Float64bits(float64(n)))
 						}
 					}

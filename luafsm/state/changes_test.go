@@ -200,7 +200,8 @@ func randomWrites(r *rand.Rand, s *Store) (shifted bool) {
 		}
 		t := all[r.IntN(len(all))]
 		value := []lua.LValue{lua.LNil, lua.LNumber(r.IntN(3)), lua.LTrue, lua.LString("s"), s.NewTable(0, 0), all[r.IntN(len(all))]}[r.IntN(6)]
-		switch n := t.Len(nil); r.IntN(6) {
+		n := t.Len(nil)
+		switch r.IntN(6) {
 		case 0:
 			must(t.Insert(1+r.IntN(n+1), value))
 			shifted = true

@@ -53,7 +53,7 @@ func readable(view *Version, v lua.LValue) (*Table, bool) {
 
 // identity returns a value that is equal for all the readers' handles of a table, and otherwise v.
 func identity(v lua.LValue) lua.LValue {
-	if t, ok := v.(*Table); ok && t.is(opened) && t.rare() == readers {
+	if t, ok := v.(*Table); ok && t.is(opened) && t.extraFields() == readers {
 		return t.cur.Load().packedTable()
 	}
 	return v
@@ -169,7 +169,9 @@ func (t *Table) linkShifted(pos int) {
 
 // complete fills in the header of a handle that is being linked, and accounts for its memory.
 func (t *Table) complete() {
-	s, up, p := t.Store(), t.h.parent, t.at(nil).packedTable()
+	s := t.Store()
+	up := t.h.parent
+	p := t.at(nil).packedTable()
 	t.use &^= unlinked
 	delete(s.handles.unlinked, p)
 	sum, kids := p.measure()
@@ -187,7 +189,7 @@ func (t *Table) complete() {
 	if len(s.versions) > 0 {
 		k := at.key()
 		s.retainFor(int64(len(p.bytes())), func(v *Version) bool {
-			return up.rare().shifted > v.epoch || up.at(v).get(k, k.index()) == p
+			return up.extraFields().shifted > v.epoch || up.at(v).get(k, k.index()) == p
 		})
 	}
 }

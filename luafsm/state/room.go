@@ -94,7 +94,8 @@ func (t *Table) resize(c *content, n int) *content {
 // insertValue inserts w at position j of t's writable content c. If that is full, its room
 // doubles or, if exact is set, grows as little as possible.
 func (t *Table) insertValue(c *content, j int, w word, exact bool) {
-	switch n := int(c.used); {
+	n := int(c.used)
+	switch {
 	case c.used < c.room:
 	case exact:
 		c = t.resize(c, n+1)

@@ -110,7 +110,9 @@ func (n *Node) apply(a *replica.Applier) {
 			}
 			if done.Bytes > doneBytes || done.Installed != nil || now-reported > reportEvery || n.ctx.Err() != nil {
 				n.report(a, done)
-				done, yielded, reported = replica.Done{}, 0, now
+				done = replica.Done{}
+				yielded = 0
+				reported = now
 			}
 			n.compactor.keepUp(a, now-began)
 		}
@@ -152,10 +154,10 @@ func (e effects) Read(v *luafsm.Version, queries []replica.Query) {
 	e.n.readers.push(v, e.n.quick.answer(e.n, v, queries))
 }
 
-// Dump writes a snapshot on a separate goroutine while calls continue.
-func (e effects) Dump(v *luafsm.Version, meta raft.SnapshotMeta) {
+// WriteSnapshot writes a snapshot on a separate goroutine while calls continue.
+func (e effects) WriteSnapshot(v *luafsm.Version, meta raft.SnapshotMeta) {
 	n, done := e.n, make(chan struct{})
-	n.pins.dump.index, n.pins.dump.done = meta.Index, done
+	n.pins.snapshot.index, n.pins.snapshot.done = meta.Index, done
 	n.group.Go(func() {
 		began := time.Now()
 		meta, err := n.writeSnapshot(v, meta)
@@ -164,9 +166,9 @@ func (e effects) Dump(v *luafsm.Version, meta raft.SnapshotMeta) {
 		close(done)
 		n.inbox.do(func(l *loop) {
 			if err == nil {
-				l.replica.DumpTook(int64(took))
+				l.replica.SnapshotTook(int64(took))
 			}
-			l.replica.Dumped(meta, err)
+			l.replica.SnapshotWritten(meta, err)
 		})
 	})
 }
@@ -202,7 +204,7 @@ func (n *Node) discardState(index raft.Index) {
 	n.stale.mu.Lock()
 	n.stale.release()
 	n.stale.mu.Unlock()
-	n.awaitDump()
+	n.awaitSnapshot()
 	n.pins.applier.Discard()
 }
 

@@ -162,9 +162,9 @@ func TestCompactionWaitsForASnapshot(t *testing.T) {
 			return
 		}
 		version := n.pins.applier.Publish()
-		n.pins.dump.index = n.pins.applier.State().Index
-		n.pins.dump.done = make(chan struct{})
-		done := n.pins.dump.done
+		n.pins.snapshot.index = n.pins.applier.State().Index
+		n.pins.snapshot.done = make(chan struct{})
+		done := n.pins.snapshot.done
 		go func() {
 			<-written
 			version.Release()

@@ -75,7 +75,7 @@ func (l *loop) backup(to replica.Replier, req wire.Request) {
 	b := &beginBackup{node: l.Node, to: to, req: req}
 	b.taken = b.open
 	if req.Mode == wire.Stale {
-		b.dump(l)
+		b.requestSnapshot(l)
 		return
 	}
 	b.req.Op, b.req.Payload = wire.OpQuery, command.AppendSettings(nil)
@@ -92,16 +92,16 @@ type beginBackup struct {
 	taken func() // runs on a separate goroutine once the snapshot exists
 	// The snapshot's index must be at least this. A snapshot that was already in progress
 	// when the backup was requested may be older.
-	least   raft.Index
-	dumping bool
+	least        raft.Index
+	snapshotting bool
 }
 
 // Reply handles the responses to the read and to the snapshot request.
 func (b *beginBackup) Reply(_ uint64, result []byte) {
-	if b.dumping {
+	if b.snapshotting {
 		b.node.rescue.backupsWaiting.Add(-1)
 	}
-	if b.dumping && b.node.rescued(b.least) {
+	if b.snapshotting && b.node.rescued(b.least) {
 		b.node.group.Go(b.taken)
 		return
 	}
@@ -112,16 +112,16 @@ func (b *beginBackup) Reply(_ uint64, result []byte) {
 		b.node.flushReplies()
 		return
 	}
-	if b.dumping && raft.Index(res.Index) >= b.least {
+	if b.snapshotting && raft.Index(res.Index) >= b.least {
 		b.node.group.Go(b.taken)
 		return
 	}
-	b.node.inbox.do(b.dump)
+	b.node.inbox.do(b.requestSnapshot)
 }
 
-func (b *beginBackup) dump(l *loop) {
-	if !b.dumping {
-		b.dumping, b.least = true, l.replica.Applied().Index
+func (b *beginBackup) requestSnapshot(l *loop) {
+	if !b.snapshotting {
+		b.snapshotting, b.least = true, l.replica.Applied().Index
 	}
 	b.node.rescue.backupsWaiting.Add(1)
 	b.req.Op, b.req.Payload = wire.OpSnapshot, nil

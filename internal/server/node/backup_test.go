@@ -129,7 +129,7 @@ func TestBackupsAreBounded(t *testing.T) {
 		ctx, cancel := context.WithTimeout(context.Background(), patience/10)
 		defer cancel()
 		if _, err := cl.Backup(ctx, failingFile{stop}, nil); client.CodeOf(err) != client.CodeOverloaded {
-			t.Errorf("one dump more than %d: %v", backupsMax, err)
+			t.Errorf("one snapshot more than %d: %v", backupsMax, err)
 		}
 		n.backups.closeAll()
 		for range backupsMax + 1 {

@@ -64,7 +64,8 @@ func TestLimitsSumToLessThanTheMemory(t *testing.T) {
 					if pool.Name == "versions" {
 						pool.Limit = l.budget.Versions
 					}
-					if sum += pool.Limit; pool.Limit <= 0 {
+					sum += pool.Limit
+					if pool.Limit <= 0 {
 						t.Errorf("%s has no limit", pool.Name)
 					}
 				}

@@ -16,13 +16,13 @@ func TestSnapshotAfterExpensiveEntry(t *testing.T) {
 	effort.Long(t)
 	t.Parallel()
 	var slow atomic.Bool
-	dumps := make(chan struct{}, 1)
+	snapshots := make(chan struct{}, 1)
 	n := startNode(t, Config{Name: "n1", Single: true, onWork: func(w *replica.Work) {
 		switch {
 		case w.Kind == replica.WorkApply && slow.Swap(false):
 			time.Sleep(6 * time.Second)
-		case w.Kind == replica.WorkDump && len(dumps) == 0:
-			dumps <- struct{}{}
+		case w.Kind == replica.WorkSnapshot && len(snapshots) == 0:
+			snapshots <- struct{}{}
 		}
 	}})
 	t.Cleanup(n.Kill)
@@ -32,7 +32,7 @@ func TestSnapshotAfterExpensiveEntry(t *testing.T) {
 	slow.Store(true)
 	mustSucceed(t, cl.SetSetting(context.Background(), "events", 1))
 	select {
-	case <-dumps:
+	case <-snapshots:
 	case <-time.After(patience):
 		t.Error("no snapshot")
 	}

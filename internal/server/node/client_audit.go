@@ -170,7 +170,9 @@ func commandTarget(kind command.Kind, fields *codec.Reader) string {
 	case command.Setting:
 		return name + "=" + strconv.FormatFloat(fields.Number(), 'f', -1, 64)
 	case command.SetUser:
-		public, _, rights := fields.Bytes(), fields.Bytes(), list(fields.String)
+		public := fields.Bytes()
+		_ = fields.Bytes()
+		rights := list(fields.String)
 		switch {
 		case len(public) > 0:
 			return "set " + name + ": " + rights

@@ -47,7 +47,8 @@ func TestAuditNamesTargetAndOutcome(t *testing.T) {
 	var got []string
 	for line := range bytes.Lines(log.Bytes()) {
 		var l struct{ What, User, Target, Outcome string }
-		if mustSucceed(t, json.Unmarshal(line, &l)); l.Outcome != "" {
+		mustSucceed(t, json.Unmarshal(line, &l))
+		if l.Outcome != "" {
 			got = append(got, strings.Join([]string{l.What, l.User, l.Target, l.Outcome}, "|"))
 		}
 	}

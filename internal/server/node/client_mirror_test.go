@@ -181,7 +181,8 @@ func TestMirrorMissesADrop(t *testing.T) {
 	outage.Lock()
 	last.Close()
 	err = errors.Join(admin.Drop(t.Context(), "twice"), admin.Create(t.Context(), "twice", "counter"))
-	if outage.Unlock(); err != nil {
+	outage.Unlock()
+	if err != nil {
 		t.Fatal(err)
 	}
 	<-changed

@@ -53,7 +53,8 @@ func TestManyLiveQueriesFailOver(t *testing.T) {
 					}
 				})
 			}
-			if group.Wait(); t.Failed() {
+			group.Wait()
+			if t.Failed() {
 				t.FailNow()
 			}
 		}

@@ -127,7 +127,8 @@ func (w *watcher) checkCounts(from, to int64) {
 		case client.WatchEmitted:
 			got = e.Event.Values[0]
 		case client.WatchChanged:
-			if got = e.Changes[0].Value; len(e.Changes) != 1 {
+			got = e.Changes[0].Value
+			if len(e.Changes) != 1 {
 				w.t.Errorf("%d changes of one call", len(e.Changes))
 			}
 		case client.WatchLagged:

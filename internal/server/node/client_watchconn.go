@@ -134,7 +134,8 @@ func (c *clientConn) forgetWatch(id uint64) {
 func (c *clientConn) send(size int, frames func([]byte) []byte) error {
 	for c.ctx.Err() == nil {
 		c.out.mu.Lock()
-		if before := len(c.out.buf); !c.out.closed && c.out.waiting() < watch.BatchBytes && (size <= watch.FreeBytes || c.node.holders.responses.Admits(size)) {
+		before := len(c.out.buf)
+		if !c.out.closed && c.out.waiting() < watch.BatchBytes && (size <= watch.FreeBytes || c.node.holders.responses.Admits(size)) {
 			c.out.reserve(size)
 			c.out.buf = frames(c.out.buf)
 			c.node.holders.responses.Add(int64(len(c.out.buf) - before))

@@ -74,11 +74,11 @@ func (n *Node) writeSnapshot(v *luafsm.Version, meta raft.SnapshotMeta) (raft.Sn
 		if n.rescue.backupsWaiting.Load() == 0 {
 			return meta, errRescued
 		}
-		meta, err := replica.NewStore(rescue, replica.Memory, luafsm.Options{}).Dump(v, meta)
+		meta, err := replica.NewStore(rescue, replica.Memory, luafsm.Options{}).WriteSnapshot(v, meta)
 		return meta, errors.Join(errRescued, err)
 	}
 	n.backups.makeRoom(&n.budget)
-	meta, err := n.store.Dump(v, meta)
+	meta, err := n.store.WriteSnapshot(v, meta)
 	if errors.Is(err, replica.ErrSuperseded) { // nothing is wrong with the node
 		return meta, err
 	}

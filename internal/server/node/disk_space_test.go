@@ -157,7 +157,8 @@ func TestFullDiskAlone(t *testing.T) {
 			deployNamed(t, cl, "pad.lua", pad)
 			disk.full.Store(true)
 			var calls callTally
-			if calls.fillUp(t, cl); calls.acked < 3 {
+			calls.fillUp(t, cl)
+			if calls.acked < 3 {
 				t.Fatalf("only %d calls found space in the first segment", calls.acked)
 			}
 			for range 3 {

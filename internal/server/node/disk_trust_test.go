@@ -61,7 +61,8 @@ func TestAsyncMark(t *testing.T) {
 	n = startNode(t, cfg)
 	await(t, n) // the only voter must lead despite the marker, because no other node can
 	var status wire.NodeStatus
-	if n.addAlarms(&status); len(status.Alarms) != 1 || status.Alarms[0].Name != wire.AlarmCallsLost {
+	n.addAlarms(&status)
+	if len(status.Alarms) != 1 || status.Alarms[0].Name != wire.AlarmCallsLost {
 		t.Errorf("alarms after the crash: %+v", status.Alarms)
 	}
 	stop(t, n)

@@ -81,7 +81,10 @@ func (c *peerChannel) isOpen() bool {
 func (c *peerChannel) close() {
 	c.out.mu.Lock()
 	defer c.out.mu.Unlock()
-	c.version, c.out.buf, c.out.writing, c.out.last = 0, nil, 0, 0
+	c.version = 0
+	c.out.buf = nil
+	c.out.writing = 0
+	c.out.last = 0
 }
 
 // run sends messages until the connection breaks or ctx is done. It dials a new connection

@@ -193,7 +193,8 @@ func (n *Node) serve(conn net.Conn, within *access.User) {
 	release := context.AfterFunc(n.ctx, func() { conn.Close() })
 	given := false // the connection was handed off, and its new owner closes it
 	defer func() {
-		if release(); !given {
+		release()
+		if !given {
 			n.unproven.leave(conn)
 			conn.Close()
 		}

@@ -26,7 +26,8 @@ func countArriving(r *wire.Reader, conn net.Conn, all *Holder) (end func()) {
 		if !all.Take(int64(n - held)) {
 			return errTooManyRequests
 		}
-		if held = n; n == 0 {
+		held = n
+		if n == 0 {
 			return conn.SetReadDeadline(time.Time{})
 		}
 		return conn.SetReadDeadline(time.Now().Add(arrivingTimeout))

@@ -413,7 +413,8 @@ func TestCopyDoesNotStart(t *testing.T) {
 		if _, refusal := nodes[0].checkHello(hello); refusal.Reason != wire.RefusedDuplicate {
 			t.Errorf("%+v", refusal)
 		}
-		if hello.Run = nodes[1].run; nodes[0].duplicateOf(hello) != "" {
+		hello.Run = nodes[1].run
+		if nodes[0].duplicateOf(hello) != "" {
 			t.Error("the original is taken for a copy")
 		}
 		// Once the original node has stopped, a node with its data directory may start at another
@@ -432,11 +433,13 @@ func TestCopyDoesNotStart(t *testing.T) {
 func TestOneDuplicateRefusalDoesNotStopNode(t *testing.T) {
 	n := &loop{Node: &Node{}, duplicateSince: time.Now().Add(-time.Hour), duplicateHeard: time.Now().Add(-time.Hour)}
 	refusal := wire.Refusal{Reason: wire.RefusedDuplicate}
-	if n.unwanted(refusal); n.failed != nil {
+	n.unwanted(refusal)
+	if n.failed != nil {
 		t.Error(n.failed)
 	}
 	n.duplicateSince = time.Now().Add(-2 * duplicatePatience)
-	if n.unwanted(refusal); n.failed == nil {
+	n.unwanted(refusal)
+	if n.failed == nil {
 		t.Error("the copy goes on")
 	}
 }
@@ -480,7 +483,8 @@ func TestSecretReplacedDuringLogin(t *testing.T) {
 				n.setUsers(users(secure.NewSecret()))
 			}
 		}})
-		if leave(); (err != nil) != replaced {
+		leave()
+		if (err != nil) != replaced {
 			t.Errorf("replaced %v: %v", replaced, err)
 		}
 	}

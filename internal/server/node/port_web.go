@@ -87,7 +87,8 @@ func (n *Node) giveWeb(w *WebConn, conn net.Conn) {
 		w.Known()
 	}
 	w.leave = func() {
-		if w.known(); !w.Surplus {
+		w.known()
+		if !w.Surplus {
 			n.clients.Add(-1)
 		}
 	}

@@ -60,7 +60,8 @@ func TestCursors(t *testing.T) {
 			t.Errorf("another connection reads the cursor: %v", err)
 		}
 		c.Source = sourceOf(cl)
-		if c.Close(); countOpen() != 0 {
+		c.Close()
+		if countOpen() != 0 {
 			t.Errorf("%d cursors after Close", countOpen())
 		}
 
@@ -71,7 +72,8 @@ func TestCursors(t *testing.T) {
 		outer, page := openCursor()
 		it := outer.Iterate(firstPageQuery, page)
 		for i := range 2 * clientCursorsMax {
-			if openCursor(); i == clientCursorsMax/2 {
+			openCursor()
+			if i == clientCursorsMax/2 {
 				it.Next()
 			} else if i == clientCursorsMax+10 {
 				it.Next()

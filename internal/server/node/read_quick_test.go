@@ -64,7 +64,8 @@ func TestQuickReadsShareTheApplierWithCalls(t *testing.T) {
 	if got := answered(count(1), count(quickSteps), count(1)); got != 1 {
 		t.Errorf("answered %d queries, want only the one before the long query", got)
 	}
-	if n.quick.earn(1); answered(short...) != 0 {
+	n.quick.earn(1)
+	if answered(short...) != 0 {
 		t.Error("tried again right after a long query")
 	}
 

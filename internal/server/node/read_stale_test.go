@@ -152,7 +152,8 @@ func TestReadsBypassOnlyAnIdleApplier(t *testing.T) {
 	if bypasses(read) {
 		t.Error("a read bypassed the applier without a version")
 	}
-	if finish(); !bypasses(read) {
+	finish()
+	if !bypasses(read) {
 		t.Error("a read waited for an idle applier")
 	}
 	if bypasses(watching) {

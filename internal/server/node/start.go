@@ -303,10 +303,14 @@ func (l *loop) publishMeta() {
 		return
 	}
 	m := l.gossip.Meta()
-	m.Cluster, m.HasData, m.Full = l.Cluster(), true, l.replica.Full() != nil
+	m.Cluster = l.Cluster()
+	m.HasData = true
+	m.Full = l.replica.Full() != nil
 	m.SaveTime = l.pace.typical
 	m.Seats, m.Heard = l.seats(m.Seats, l.replica.Configuration(), l.replica.Committed()), ""
-	m.Role, m.Term, m.Leader = l.seen.role, l.seen.term, l.seen.leader
+	m.Role = l.seen.role
+	m.Term = l.seen.term
+	m.Leader = l.seen.leader
 	if err := l.gossip.SetMeta(m); err != nil {
 		l.log.Warn("failed to publish gossip metadata", "err", err)
 	}

@@ -86,7 +86,8 @@ func TestRestartedMembersBootstrapAgain(t *testing.T) {
 			nodes[2].Kill()
 			nodes[2] = startUntilCleanup(t, configs[2])
 			for _, n := range nodes {
-				if await(t, n); n.Cluster() == old || n.Cluster() != nodes[0].Cluster() {
+				await(t, n)
+				if n.Cluster() == old || n.Cluster() != nodes[0].Cluster() {
 					t.Errorf("%s is in cluster %s; the old one was %s", n.Name(), n.Cluster(), old)
 				}
 			}
@@ -125,7 +126,8 @@ func TestNewNodesAwaitAnAbsentCluster(t *testing.T) {
 			startUntilCleanup(t, cfg)
 		}
 		for _, n := range added {
-			if await(t, n); n.Cluster() != cluster {
+			await(t, n)
+			if n.Cluster() != cluster {
 				t.Errorf("%s is in cluster %s, not in %s", n.Name(), n.Cluster(), cluster)
 			}
 		}
@@ -191,7 +193,8 @@ func TestNewNodeAwaitsAStartingMember(t *testing.T) {
 		time.Sleep(time.Second)
 		close(loaded)
 		defer (<-restarted).Kill()
-		if await(t, added); added.Cluster() != old.Cluster() {
+		await(t, added)
+		if added.Cluster() != old.Cluster() {
 			t.Errorf("the new node is in cluster %s, not in %s", added.Cluster(), old.Cluster())
 		}
 	})

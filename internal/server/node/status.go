@@ -139,7 +139,9 @@ func (l *loop) status() (s wire.NodeStatus) {
 	s.Applied = uint64(applied.Index)
 	s.Digest = fmt.Sprintf("%x", applied.Digest)
 	s.DigestIndex = uint64(applied.Index)
-	s.Machine, s.MachineMax, s.UpgradeError = applied.Version, luafsm.MachineVersion, l.replica.UpgradeRefusal()
+	s.Machine = applied.Version
+	s.MachineMax = luafsm.MachineVersion
+	s.UpgradeError = l.replica.UpgradeRefusal()
 	s.FailedTimers, s.Migrating = applied.FailedTimers, applied.Migrating
 	s.SessionsEvicted = applied.SessionsEvicted
 	s.VotersTarget = applied.Autopilot.Voters
@@ -172,7 +174,9 @@ func (l *loop) status() (s wire.NodeStatus) {
 }
 
 func addConsistency(s *wire.NodeStatus, c replica.Consistency) {
-	s.AgreedIndex, s.Diverged, s.Undecided = uint64(c.Agreed), c.Diverged, c.Undecided
+	s.AgreedIndex = uint64(c.Agreed)
+	s.Diverged = c.Diverged
+	s.Undecided = c.Undecided
 	if c.Count > 0 {
 		s.Divergence = &wire.Divergence{
 			Count: c.Count, After: uint64(c.Last.After), At: uint64(c.Last.At), HealedBy: uint64(c.Last.Healed),

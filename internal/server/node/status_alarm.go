@@ -111,7 +111,9 @@ func (n *Node) raise(kind, text string, held bool) {
 	if !a.held { // a lasting condition is counted only once
 		a.Count++
 	}
-	a.Text, a.last, a.held = text, now, held
+	a.Text = text
+	a.last = now
+	a.held = held
 	count := a.Count
 	n.alarms.mu.Unlock()
 	if a.logged.Count(kind, loglimit.Every(alarmLogged), now).Write {

@@ -118,7 +118,8 @@ func TestPeersAreBounded(t *testing.T) {
 		b = wire.EndFrame(wire.AppendPeer(b, wire.PeerMessage{Raft: &m}), mark)
 		var err error
 		for range frames {
-			if _, werr := conn.Write(b); err == nil {
+			_, werr := conn.Write(b)
+			if err == nil {
 				err = werr
 			}
 		}

@@ -85,7 +85,8 @@ func TestStopBeforeThereIsACluster(t *testing.T) {
 				l.cancel()
 				l.inbox.wake.set()
 			})
-			if <-n.Done(); n.Err() != nil {
+			<-n.Done()
+			if n.Err() != nil {
 				t.Fatal(n.Err())
 			}
 		}

@@ -76,12 +76,12 @@ func (b *Budget) limit(c *raft.Config) {
 
 // logFull reports whether new entries must wait for a snapshot to shrink the log.
 func (r *Replica) logFull() bool {
-	return (r.dumping || r.dumpWait > 0) && r.raft.LogBytes() > uint64(r.budget.Log)
+	return (r.snapshotting || r.snapshotBackoff > 0) && r.raft.LogBytes() > uint64(r.budget.Log)
 }
 
-// dumpBreaksTransfer reports whether a routine snapshot should be postponed, because it
+// snapshotBreaksTransfer reports whether a routine snapshot should be postponed, because it
 // would evict the in-memory snapshot that a follower is still receiving.
-func (r *Replica) dumpBreaksTransfer() bool {
+func (r *Replica) snapshotBreaksTransfer() bool {
 	return r.budget.Snapshots > 0 && r.snapshot.Bytes > r.budget.snapshotsKept()/2 && r.raft.LogBytes() < r.cfg.SnapshotBytes &&
 		r.sendingSnapshot()
 }

@@ -15,14 +15,14 @@ import (
 func TestFullLogWaitsForItsSnapshot(t *testing.T) {
 	o := newTestReplica(t, 3)
 	o.becomeLeader()
-	o.r.budget.Log, o.r.dumping, o.r.unapplied = 1, true, 0
+	o.r.budget.Log, o.r.snapshotting, o.r.unapplied = 1, true, 0
 	last := o.r.Status().LastIndex
 	o.call(2)
 	o.processOutput()
 	if o.r.Status().LastIndex != last {
 		t.Fatal("the leader's log grows")
 	}
-	o.r.Dumped(raft.SnapshotMeta{}, nil)
+	o.r.SnapshotWritten(raft.SnapshotMeta{}, nil)
 	o.processOutput()
 	if o.r.Status().LastIndex == last {
 		t.Fatal("the call still waits after the snapshot")
@@ -36,11 +36,11 @@ func TestFullLogWaitsForItsSnapshot(t *testing.T) {
 		o.step(raft.Message{Kind: raft.MsgAppend, From: 2, Term: e.Term, LogIndex: 1, LogTerm: 1, Entries: []raft.Entry{e}})
 		return o.r.Status().LastIndex == 2
 	}
-	o.r.Dumped(raft.SnapshotMeta{}, errors.New("no space"))
+	o.r.SnapshotWritten(raft.SnapshotMeta{}, errors.New("no space"))
 	if takes() {
 		t.Error("a follower's log grows although its snapshots fail")
 	}
-	o.r.Dumped(raft.SnapshotMeta{}, nil)
+	o.r.SnapshotWritten(raft.SnapshotMeta{}, nil)
 	if !takes() {
 		t.Error("a follower takes no entries after its snapshot")
 	}
@@ -57,7 +57,7 @@ func TestLeaderReplacesADroppedSnapshot(t *testing.T) {
 	o.r.snapshot.Index, o.r.snapshot.Bytes, o.works = 1, 100, nil
 	o.r.spaceIn = 0
 	o.tickN(2)
-	if !o.r.dumping {
+	if !o.r.snapshotting {
 		t.Error("no snapshot is being written")
 	}
 }
@@ -70,12 +70,12 @@ func TestOwnSnapshotYieldsToTheLeaders(t *testing.T) {
 	machine := luafsm.New(luafsm.Options{})
 	config := raft.Configuration{Members: []raft.Member{{ID: 1, Role: raft.Voter}}}
 	var index raft.Index
-	expectDump := func(when string, want error) {
+	expectSnapshot := func(when string, want error) {
 		t.Helper()
 		v := machine.Publish()
 		defer v.Release()
 		index++
-		if _, err := store.Dump(v, raft.SnapshotMeta{Index: index, Term: 1, Config: config}); !errors.Is(err, want) {
+		if _, err := store.WriteSnapshot(v, raft.SnapshotMeta{Index: index, Term: 1, Config: config}); !errors.Is(err, want) {
 			t.Errorf("a snapshot %s: %v; want %v", when, err, want)
 		}
 	}
@@ -89,19 +89,19 @@ func TestOwnSnapshotYieldsToTheLeaders(t *testing.T) {
 	}
 
 	receive(2000)
-	expectDump("on a member with a disk", nil)
+	expectSnapshot("on a member with a disk", nil)
 	store.keptBytes = 1000
-	expectDump("during a large transfer", ErrSuperseded)
+	expectSnapshot("during a large transfer", ErrSuperseded)
 	if err := store.receive(nil, true); err != nil {
 		t.Fatal(err)
 	}
-	expectDump("after an abandoned transfer", nil)
+	expectSnapshot("after an abandoned transfer", nil)
 	receive(1000)
-	expectDump("during a small transfer", nil)
+	expectSnapshot("during a small transfer", nil)
 	if _, err := store.Install(receive(2000)); err == nil {
 		t.Fatal("an incomplete snapshot was installed")
 	}
-	expectDump("after a failed installation", nil)
+	expectSnapshot("after a failed installation", nil)
 }
 
 // A transfer may begin after the member has written its own snapshot, but before that is in place.
@@ -133,7 +133,7 @@ func TestFinishingSnapshotYieldsToTheLeaders(t *testing.T) {
 			}
 			v := luafsm.New(luafsm.Options{}).Publish()
 			defer v.Release()
-			if _, err := store.Dump(v, raft.SnapshotMeta{Index: 1, Term: 1, Config: config}); err != nil {
+			if _, err := store.WriteSnapshot(v, raft.SnapshotMeta{Index: 1, Term: 1, Config: config}); err != nil {
 				t.Fatal(err)
 			}
 			if kept := dir.SnapshotBytes() > 0; kept != c.kept {

@@ -14,36 +14,36 @@ func (d *snapshotLeader) callsUntilSnapshot(perCall time.Duration) int {
 	for n := 1; n < 1000; n++ {
 		d.r.Done(Done{Applied: d.r.Applied(), ApplyNs: int64(perCall)})
 		d.call()
-		if slices.ContainsFunc(d.works, func(w Work) bool { return w.Kind == WorkDump }) {
+		if slices.ContainsFunc(d.works, func(w Work) bool { return w.Kind == WorkSnapshot }) {
 			return n
 		}
 	}
-	d.t.Fatal("no dump")
+	d.t.Fatal("no snapshot")
 	return 0
 }
 
 func TestSnapshotsFollowTheirCost(t *testing.T) {
 	const ms = time.Millisecond
 	for _, c := range []struct {
-		name       string
-		byCost     bool
-		dump, call time.Duration
-		want       int
+		name           string
+		byCost         bool
+		snapshot, call time.Duration
+		want           int
 	}{
 		{"small state", true, ms, ms, 20},
-		{"large state: ten times the dump", true, 50 * ms, 10 * ms, 50},
+		{"large state: ten times the snapshot", true, 50 * ms, 10 * ms, 50},
 		{"larger: the restart is bounded", true, 1000 * ms, 100 * ms, 60},
-		{"huge: twice the dump", true, 10_000 * ms, 500 * ms, 40},
+		{"huge: twice the snapshot", true, 10_000 * ms, 500 * ms, 40},
 		{"expensive calls", true, ms, 1000 * ms, 6},
 		{"explicit entries, large state", false, 1000 * ms, ms, 20},
 		{"explicit entries, expensive calls", false, ms, 1000 * ms, 20},
 	} {
 		d := newSnapshotLeader(t, Config{SnapshotEntries: 20})
 		d.r.cfg.SnapshotByCost = c.byCost
-		d.r.DumpTook(int64(c.dump))
+		d.r.SnapshotTook(int64(c.snapshot))
 		for range 2 {
 			if got := d.callsUntilSnapshot(c.call); got != c.want {
-				t.Errorf("%s: a dump after %d calls, want %d", c.name, got, c.want)
+				t.Errorf("%s: a snapshot after %d calls, want %d", c.name, got, c.want)
 			}
 			d.finishSnapshot(nil)
 		}
@@ -71,8 +71,8 @@ func TestReplayOfAHugeStateIsBounded(t *testing.T) {
 		if replayTime += snapshotTime; replayTime > 3*snapshotTime {
 			t.Errorf("round %d: %v to replay, more than three times the %v of a snapshot", round, replayTime, snapshotTime)
 		}
-		d.r.DumpTook(int64(snapshotTime))
-		d.r.Dumped(meta, nil)
+		d.r.SnapshotTook(int64(snapshotTime))
+		d.r.SnapshotWritten(meta, nil)
 		d.works, replayTime = nil, snapshotTime
 	}
 }
@@ -82,7 +82,7 @@ func TestFailedSnapshotSavesNoReplay(t *testing.T) {
 	d.r.cfg.SnapshotByCost = true
 	d.callsUntilSnapshot(time.Second)
 	d.finishSnapshot(errors.New("no space"))
-	d.r.dumpWait = 0
+	d.r.snapshotBackoff = 0
 	if got := d.callsUntilSnapshot(0); got != 1 {
 		t.Errorf("the retry came after %d more calls", got)
 	}

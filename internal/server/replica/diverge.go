@@ -319,7 +319,7 @@ func (r *Replica) tickDiverged() {
 			r.handOver()
 		}
 	}
-	if !r.dumping && r.installing == 0 && !r.raft.Refetching() {
+	if !r.snapshotting && r.installing == 0 && !r.raft.Refetching() {
 		r.raft.Refetch()
 	}
 }

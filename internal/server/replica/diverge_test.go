@@ -117,7 +117,7 @@ func TestDivergedLeaderRefuses(t *testing.T) {
 	leader.tick()
 	leader.run()
 	if len(leader.pendingSnapshots) > 0 {
-		t.Error("dumps its wrong state")
+		t.Error("takes a snapshot of its wrong state")
 	}
 	c.member(2).down, c.member(3).down = false, false
 	if err := leader.r.Step(wire.PeerMessage{From: 2, Forward: &wire.Request{ID: 7, Op: wire.OpPropose, Payload: inc()}}, leader); err != nil {
@@ -237,11 +237,11 @@ func TestRestartDiverged(t *testing.T) {
 	delayedSnapshots := m.pendingSnapshots
 	m.pendingSnapshots = nil
 	if len(delayedSnapshots) != 1 {
-		t.Fatal("no dump")
+		t.Fatal("no snapshot")
 	}
 	c.tickN(2 * digestTicks)
 	if s := m.r.Consistency(); !s.Diverged || m.r.raft.Refetching() {
-		t.Fatalf("%+v: refetching %v beside a dump", s, m.r.raft.Refetching())
+		t.Fatalf("%+v: refetching %v beside a snapshot", s, m.r.raft.Refetching())
 	}
 	delayedSnapshots[0]()
 	c.tickUntil("the end of it", func() bool { return m.r.Consistency().Last.Healed != 0 && !m.r.Consistency().Diverged })

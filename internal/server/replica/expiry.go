@@ -83,11 +83,11 @@ func (r *Replica) takeRoll() bool {
 	return due
 }
 
-// periodDumpDue reports whether a snapshot would be the first to cover the segment that a period has ended.
+// periodSnapshotDue reports whether a snapshot would be the first to cover the segment that a period has ended.
 //
 // A transfer starts over once two newer snapshots have displaced its file, so one that outlasts two
 // periods would never end. A leader therefore takes fewer snapshots while it is sending one.
-func (r *Replica) periodDumpDue() bool {
+func (r *Replica) periodSnapshotDue() bool {
 	for _, start := range r.expiry.starts {
 		if r.snapshot.Index < start && start <= r.emitted {
 			return r.ran-r.snapshotAt >= periodsPerTransfer*r.cfg.PeriodMs || !r.sendingSnapshot()

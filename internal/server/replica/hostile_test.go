@@ -119,7 +119,7 @@ func forgeSnapshot(m *member, extraEntries raft.Index) raft.SnapshotChunk {
 		m.a.machine.Apply(raft.Entry{Index: m.a.machine.Index() + 1, Term: 2, Span: 1, Kind: raft.EntryNoop}, &luafsm.Results{})
 	}
 	v := m.a.machine.Publish()
-	meta, err := m.store.Dump(v, raft.SnapshotMeta{Index: m.a.machine.Index(), Term: 2, Config: m.r.Configuration()})
+	meta, err := m.store.WriteSnapshot(v, raft.SnapshotMeta{Index: m.a.machine.Index(), Term: 2, Config: m.r.Configuration()})
 	v.Release()
 	chunk := raft.SnapshotChunk{Meta: meta, Length: uint32(meta.Bytes)}
 	if err == nil {

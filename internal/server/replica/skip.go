@@ -8,14 +8,14 @@ import (
 // A load makes the log skip indexes; see luafsm.Machine.IndexFloor. A distance between two indexes is
 // then no longer a number of calls, and skips corrects the limits that take it for one.
 type skips struct {
-	last      raft.Index // the end of the latest committed skip
-	sinceDump uint64     // indexes skipped since the latest snapshot began
+	last          raft.Index // the end of the latest committed skip
+	sinceSnapshot uint64     // indexes skipped since the latest snapshot began
 }
 
 func (s *skips) committed(e raft.Entry) {
 	if e.Skips() {
 		s.last = e.Index
-		s.sinceDump += uint64(e.Span) - 1
+		s.sinceSnapshot += uint64(e.Span) - 1
 	}
 }
 

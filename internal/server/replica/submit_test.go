@@ -591,7 +591,7 @@ func TestCallsBehindASnapshotHaveAnUnknownOutcome(t *testing.T) {
 func TestNoSnapshotQueuedAfterInstallation(t *testing.T) {
 	countQueuedSnapshots := func(o *testReplica) (n int) {
 		for _, w := range o.works {
-			if w.Kind == WorkDump {
+			if w.Kind == WorkSnapshot {
 				n++
 			}
 		}
@@ -605,14 +605,14 @@ func TestNoSnapshotQueuedAfterInstallation(t *testing.T) {
 	o.r.Submit(o, wire.Request{ID: 1, Op: wire.OpSnapshot})
 	o.processOutput()
 	if countQueuedSnapshots(o) != 0 {
-		t.Fatal("a dump is asked for behind the installation")
+		t.Fatal("a snapshot is asked for behind the installation")
 	}
 	o.r.Done(Done{Applied: Applied{Index: 100}, Installed: &Installed{Meta: o.works[len(o.works)-1].Meta}})
 	o.processOutput()
 	if n := len(o.works); countQueuedSnapshots(o) != 1 || o.works[n-1].Meta.Index != 100 {
 		t.Fatalf("works %+v", o.works)
 	}
-	o.r.Dumped(o.works[len(o.works)-1].Meta, nil)
+	o.r.SnapshotWritten(o.works[len(o.works)-1].Meta, nil)
 	o.wantResponses("1 ok")
 }
 
@@ -870,10 +870,10 @@ func TestSnapshotRequestsAreBounded(t *testing.T) {
 	o.becomeLeader()
 	o.r.Done(Done{Applied: Applied{Index: o.r.emitted}})
 	o.responses = nil
-	// The first request starts a snapshot. The following requests wait, up to DumpAsksMax (the
+	// The first request starts a snapshot. The following requests wait, up to SnapshotRequestsMax (the
 	// limit on waiting snapshot requests). The last two requests exceed that limit and must be
 	// rejected.
-	for i := range uint64(DumpAsksMax + 3) {
+	for i := range uint64(SnapshotRequestsMax + 3) {
 		o.r.Submit(o, wire.Request{ID: i, Op: wire.OpSnapshot})
 	}
 	o.processOutput()

@@ -184,13 +184,13 @@ func (m *member) Read(v *luafsm.Version, queries []Query) {
 	v.Release()
 }
 
-// Dump implements Effects. The replica calls it to take a snapshot. Writing the snapshot file is
+// WriteSnapshot implements Effects. The replica calls it to take a snapshot. Writing the snapshot file is
 // delayed until the next tick.
-func (m *member) Dump(v *luafsm.Version, meta raft.SnapshotMeta) {
+func (m *member) WriteSnapshot(v *luafsm.Version, meta raft.SnapshotMeta) {
 	m.pendingSnapshots = append(m.pendingSnapshots, func() {
-		meta, err := m.store.Dump(v, meta)
+		meta, err := m.store.WriteSnapshot(v, meta)
 		v.Release()
-		m.r.Dumped(meta, err)
+		m.r.SnapshotWritten(meta, err)
 	})
 }
 
@@ -314,9 +314,9 @@ func (c *testCluster) tickN(n int) {
 				continue
 			}
 			m.tick()
-			dumped := m.pendingSnapshots
+			pending := m.pendingSnapshots
 			m.pendingSnapshots = nil
-			for _, f := range dumped {
+			for _, f := range pending {
 				f()
 			}
 		}

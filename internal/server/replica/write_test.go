@@ -136,7 +136,7 @@ func snapshotAt(t *testing.T, meta raft.SnapshotMeta) raft.SnapshotChunk {
 	}
 	dir, _ := openSmallStore(t, persist.NewMemFS())
 	store := NewStore(dir, Fsync, luafsm.Options{})
-	meta, err := store.Dump(machine.Publish(), meta)
+	meta, err := store.WriteSnapshot(machine.Publish(), meta)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -46,9 +46,9 @@ func (w *World) Faults() {
 	w.strikeLater()
 }
 
-// DumpOften makes nodes started from now on take frequent snapshots, so that lagging nodes
+// SnapshotOften makes nodes started from now on take frequent snapshots, so that lagging nodes
 // need snapshot transfers.
-func (w *World) DumpOften() {
+func (w *World) SnapshotOften() {
 	w.faults.snapshots = uint64(snapshotsMin + w.rng.IntN(snapshotsMax-snapshotsMin))
 }
 

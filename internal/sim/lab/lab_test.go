@@ -75,7 +75,7 @@ func TestSameSeedSameWorld(t *testing.T) {
 	runTrace := func(seed uint64) string {
 		var trace []string
 		w := newCounterCluster(t, seed, func(line string) { trace = append(trace, line) })
-		w.DumpOften()
+		w.SnapshotOften()
 		w.Faults()
 		c := w.NewClient("c")
 		for range 100 {

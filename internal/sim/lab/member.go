@@ -109,7 +109,7 @@ func (m *member) Takes(t virtual.Task) time.Duration {
 		return tickInterval
 	case virtual.Save:
 		return m.w.between(50*time.Microsecond, 2*time.Millisecond)
-	case virtual.Dump:
+	case virtual.Snapshot:
 		return m.w.between(0, 20*time.Millisecond)
 	}
 	return m.w.between(0, 100*time.Microsecond)

@@ -14,13 +14,13 @@ import (
 type Task uint8
 
 const (
-	Tick  Task = iota + 1 // the interval until the next tick
-	Turn                  // the delay between waking the event loop and running it
-	Save                  // executing Process.Write
-	Apply                 // the delay until the applier runs
-	Read                  // executing queries
-	Dump                  // writing a snapshot
-	Part                  // reading a snapshot chunk for a peer
+	Tick     Task = iota + 1 // the interval until the next tick
+	Turn                     // the delay between waking the event loop and running it
+	Save                     // executing Process.Write
+	Apply                    // the delay until the applier runs
+	Read                     // executing queries
+	Snapshot                 // writing a snapshot
+	Part                     // reading a snapshot chunk for a peer
 )
 
 // Host is the simulated environment of a Process. A type that embeds *Process must
@@ -38,9 +38,9 @@ type Host interface {
 	// Fails handles a fatal error by stopping the process or the simulation.
 	Fails(error)
 
-	// Effects receives the applier's effects. Dumped receives a snapshot write's result.
+	// Effects receives the applier's effects. SnapshotWritten receives a snapshot write's result.
 	replica.Effects
-	Dumped(raft.SnapshotMeta, error)
+	SnapshotWritten(raft.SnapshotMeta, error)
 	// Work executes a prefix of the pending work items and returns how many it executed.
 	Work([]replica.Work, *replica.Done) int
 	// Wrote receives the result of a write before the replica does, so that checks can

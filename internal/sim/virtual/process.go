@@ -327,11 +327,11 @@ func (p *Process) Read(v *luafsm.Version, queries []replica.Query) {
 	})
 }
 
-func (p *Process) Dump(v *luafsm.Version, meta raft.SnapshotMeta) {
-	p.After(p.host.Takes(Dump), func() {
-		meta, err := p.store.Dump(v, meta)
+func (p *Process) WriteSnapshot(v *luafsm.Version, meta raft.SnapshotMeta) {
+	p.After(p.host.Takes(Snapshot), func() {
+		meta, err := p.store.WriteSnapshot(v, meta)
 		v.Release()
-		p.Input(func() { p.host.Dumped(meta, err) })
+		p.Input(func() { p.host.SnapshotWritten(meta, err) })
 	})
 }
 

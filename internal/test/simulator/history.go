@@ -308,8 +308,8 @@ func (h *history) happens(o *op) {
 	h.w.stats.Effects++
 }
 
-// dumped checks the configuration in a member's snapshot.
-func (h *history) dumped(m *member, meta raft.SnapshotMeta) {
+// snapshotWritten checks the configuration in a member's snapshot.
+func (h *history) snapshotWritten(m *member, meta raft.SnapshotMeta) {
 	if have, must := meta.Config.String(), h.configOf(meta.Index).String(); have != must {
 		h.w.fail(snapshotWhole, "%v has a snapshot at %d with the configuration {%s}, it was {%s}", m, meta.Index, have, must)
 	}
@@ -321,7 +321,7 @@ func (h *history) restored(m *member, machine replica.Applied, meta raft.Snapsho
 	if !ok {
 		h.w.fail(snapshotWhole, "%v has a snapshot at %d, where no entry ends", m, machine.Index)
 	}
-	h.dumped(m, meta)
+	h.snapshotWritten(m, meta)
 	if got := machine.Digest; got != want.digest {
 		h.w.fail(snapshotWhole, "%v restored digest %x from the snapshot at %d, %v had %x", m, got, machine.Index, want.by, want.digest)
 	}

@@ -207,7 +207,7 @@ func (m *member) Takes(t virtual.Task) time.Duration {
 			w.stats.SlowApplies++
 			return w.between(10*time.Millisecond, 500*time.Millisecond)
 		}
-	case virtual.Dump:
+	case virtual.Snapshot:
 		wait := w.between(0, 50*time.Millisecond)
 		m.After(wait, func() { m.maybeFailOnce(0.02) }) // just before the snapshot is written
 		return wait
@@ -490,16 +490,16 @@ func (m *member) compact(applied raft.Index) {
 	}
 }
 
-func (m *member) Dumped(meta raft.SnapshotMeta, err error) {
+func (m *member) SnapshotWritten(meta raft.SnapshotMeta, err error) {
 	if err == nil {
-		m.w.history.dumped(m, meta)
+		m.w.history.snapshotWritten(m, meta)
 		m.w.stats.Snapshots++
 		m.w.log("%v wrote a snapshot at %d, %d bytes", m, meta.Index, meta.Bytes)
 	} else {
 		m.w.stats.FailedSnapshots++
 		m.w.log("%v could not write a snapshot at %d: %v", m, meta.Index, err)
 	}
-	m.Process.Dumped(meta, err)
+	m.Process.SnapshotWritten(meta, err)
 }
 
 // Install installs a received snapshot and checks the restored state machine.

@@ -7,8 +7,8 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// snapshotLeader is a leader for the tests of the snapshot schedule. (The replica's API calls a
-// snapshot a "dump".) Initially, its latest snapshot covers its whole log.
+// snapshotLeader is a leader for the tests of the snapshot schedule. Initially, its latest
+// snapshot covers its whole log.
 type snapshotLeader struct {
 	*testReplica
 	calls uint64
@@ -42,7 +42,7 @@ func (d *snapshotLeader) markApplied() {
 // finishSnapshot tells the replica that the snapshot in progress has ended. The snapshot succeeded
 // if err is nil, and failed otherwise.
 func (d *snapshotLeader) finishSnapshot(err error) {
-	d.r.Dumped(d.works[len(d.works)-1].Meta, err)
+	d.r.SnapshotWritten(d.works[len(d.works)-1].Meta, err)
 	d.works = nil
 	d.processOutput()
 }
@@ -53,16 +53,16 @@ func (d *snapshotLeader) wantSnapshots(situation string, want int) {
 	d.t.Helper()
 	n := 0
 	for _, w := range d.works {
-		if w.Kind == WorkDump {
+		if w.Kind == WorkSnapshot {
 			n++
 		}
 	}
 	if n != want {
-		d.t.Fatalf("%s: %d dumps, want %d", situation, n, want)
+		d.t.Fatalf("%s: %d snapshots, want %d", situation, n, want)
 	}
 }
 
-func TestDumpAfterEntries(t *testing.T) {
+func TestSnapshotAfterEntries(t *testing.T) {
 	d := newSnapshotLeader(t, Config{SnapshotEntries: 3})
 	d.call()
 	d.call()
@@ -75,10 +75,10 @@ func TestDumpAfterEntries(t *testing.T) {
 	d.wantSnapshots("while one is under way", 1)
 	d.finishSnapshot(nil)
 	d.call()
-	d.wantSnapshots("after five calls beyond the dump", 1)
+	d.wantSnapshots("after five calls beyond the snapshot", 1)
 }
 
-func TestDumpAfterBytes(t *testing.T) {
+func TestSnapshotAfterBytes(t *testing.T) {
 	d := newSnapshotLeader(t, Config{})
 	d.r.cfg.SnapshotBytes = d.r.raft.LogBytes() + 1
 	d.tickN(1)
@@ -89,7 +89,7 @@ func TestDumpAfterBytes(t *testing.T) {
 
 // If Config.SnapshotIntervalMs is set, the replica must take a snapshot when that interval has
 // passed, but only if the state has changed since the previous snapshot.
-func TestDumpAfterTime(t *testing.T) {
+func TestSnapshotAfterTime(t *testing.T) {
 	const intervalTicks = 20
 	d := newSnapshotLeader(t, Config{SnapshotIntervalMs: intervalTicks * TickMs})
 	d.call()
@@ -103,13 +103,13 @@ func TestDumpAfterTime(t *testing.T) {
 }
 
 // A failed snapshot, for example on a full disk, is not retried immediately.
-func TestDumpFails(t *testing.T) {
+func TestSnapshotFails(t *testing.T) {
 	d := newSnapshotLeader(t, Config{SnapshotEntries: 1})
 	d.call()
 	d.wantSnapshots("after a call", 1)
 	d.finishSnapshot(errors.New("no space"))
 	d.call()
-	d.tickN(dumpWaitMinMs/TickMs - 1)
+	d.tickN(snapshotBackoffMinMs/TickMs - 1)
 	d.wantSnapshots("before the pause is over", 0)
 	d.tickN(1)
 	d.wantSnapshots("after the pause", 1)
@@ -117,7 +117,7 @@ func TestDumpFails(t *testing.T) {
 
 // A lagging follower is installing a snapshot while the leader takes several newer ones. The
 // follower must then catch up from the leader's log, without needing a second snapshot.
-func TestCatchUpWhileDumping(t *testing.T) {
+func TestCatchUpWhileSnapshoting(t *testing.T) {
 	c := newTestCluster(t, 3, 0)
 	c.snapshotEntries, c.compactHoldBytes = 5, 1<<20
 	for _, follower := range c.members {
