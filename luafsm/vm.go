@@ -151,7 +151,10 @@ func (m *vm) guard() checkpoint {
 func (m *vm) release(c checkpoint) {
 	m.closeVariables(c.top)
 	m.forgetReplaced(c.replaced)
-	if m.calls, m.top, m.openFloor = c.calls, c.top, c.openFloor; m.calls == 0 {
+	m.calls = c.calls
+	m.top = c.top
+	m.openFloor = c.openFloor
+	if m.calls == 0 {
 		m.forgetCalls()
 	}
 }
