@@ -23,6 +23,11 @@ const (
 	// neverEnoughRoom is that number for an outgrown state.
 	neverEnoughRoom = quotaMax
 
+	// keyUnpackedQuota is a key in the "settings" section. It holds limits.unpackedCapacity from before the last change
+	// of state_bytes, if the state was outgrown then. A higher quota adds no memory, so it must not end the packing:
+	// a restore, or updates that no quota refuses, would unpack the state to several times its size.
+	keyUnpackedQuota = "state_bytes_unpacked"
+
 	// The voters' memory has a margin of 1/marginShare beyond the capacity.
 	marginShare = 16
 )
@@ -42,15 +47,33 @@ func (m *Machine) outgrown() bool {
 		return false
 	}
 	saving := unpacked - m.store.Size()
-	return saving > fits || saving > m.limits.capacity()/marginShare && m.inQuota()+saving > fits
+	return saving > fits || saving > m.limits.unpackedCapacity()/marginShare && m.inQuota()+saving > fits
+}
+
+// unpackedCapacity is like capacity, for the unpacked size.
+func (l *limits) unpackedCapacity() int64 {
+	if l.unpackedQuota == 0 {
+		return l.capacity()
+	}
+	return min(l.capacity(), max(l.derivedQuota, l.unpackedQuota))
+}
+
+// noteUnpackedQuota updates keyUnpackedQuota, within the transaction that changes state_bytes.
+func (m *Machine) noteUnpackedQuota(settings *state.Table) {
+	stored := lua.LNil
+	if m.limits.derivedQuota > 0 && m.outgrown() { // otherwise the quota is all that is known about the memory
+		stored = lua.LNumber(m.limits.unpackedCapacity())
+	}
+	must(settings.SetString(keyUnpackedQuota, stored))
 }
 
 // unpackedLimit returns the value for limits.unpackedMax.
 func (l *limits) unpackedLimit() int64 {
-	if l.capacity() == 0 || !l.countsSavings() {
+	capacity := l.unpackedCapacity()
+	if capacity == 0 || !l.countsSavings() {
 		return math.MaxInt64
 	}
-	return l.capacity() + l.capacity()/marginShare + overdraftBytes
+	return capacity + capacity/marginShare + overdraftBytes
 }
 
 // roomNeeded returns the least Options.Room with which the objects stay unpacked.
@@ -66,8 +89,8 @@ func (m *Machine) roomNeeded() int64 {
 	}
 	bytes := m.store.Root().UnpackedSize()
 	bytes -= bytes / (marginShare + 1)
-	if 0 < l.derivedQuota && l.derivedQuota < l.capacity() { // the voters hold more than their room
-		bytes = int64(float64(bytes) * float64(l.derivedQuota) / float64(l.capacity()))
+	if capacity := l.unpackedCapacity(); 0 < l.derivedQuota && l.derivedQuota < capacity { // the voters hold more than their room
+		bytes = int64(float64(bytes) * float64(l.derivedQuota) / float64(capacity))
 	}
 	return bytes / roomUnit * roomUnit
 }
@@ -109,7 +132,7 @@ func (m *Machine) packingRoom() int64 {
 	if !m.limits.countsSavings() || !m.opts.lacksRoom(m.roomNeeded()) {
 		return 0
 	}
-	if capacity := m.limits.capacity(); own == 0 || 0 < capacity && capacity < own {
+	if capacity := m.limits.unpackedCapacity(); own == 0 || 0 < capacity && capacity < own {
 		return capacity
 	}
 	return own

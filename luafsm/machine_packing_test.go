@@ -300,6 +300,42 @@ func TestRaisedQuotaKeepsTheOldCount(t *testing.T) {
 	}
 }
 
+// Raising the quota adds no memory. If it ended the packing, a restore or updates of the same size would unpack the
+// state to several times its size, and nothing could refuse them.
+func TestRaisingTheQuotaKeepsTheStatePacked(t *testing.T) {
+	r := newRowsRig(t, MachineVersion)
+	r.fillRows()
+	r.set(settingQuota, 8*smallQuota)
+	r.set(settingQuota, 16*smallQuota)
+	r.set(command.DerivedQuota, smallQuota)
+	for range 50 {
+		r.call("data", "bump", 300)
+	}
+	r.checkWeight("after updates")
+	r.m = restoredWithRoom(t, r.m, smallQuota)
+	r.checkWeight("after a restore")
+	r.mustRefuse(command.AppendExec(nil, updateAllRows, args()), "record limit of a call reached")
+
+	r.set(command.DerivedQuota, 4*smallQuota)
+	r.mustExec(updateAllRows) // the voters now have the memory
+}
+
+// A quota that is raised before packing begins admits as many unpacked records as it did under version 9.
+func TestQuotaRaisedInAdvanceDefersPacking(t *testing.T) {
+	r := newRowsRig(t, MachineVersion)
+	r.fillRows()
+	r.set(settingQuota, 3*smallQuota)
+	r.mustExec(`data.rows, data.count = {}, 0`)
+	r.set(settingQuota, 2*smallQuota)
+	for r.m.store.UnpackedSize() < 2*smallQuota {
+		r.call("data", "add", 100)
+	}
+	r.mustExec(updateAllRows)
+	if r.m.PackAhead() || r.isPacked() {
+		t.Error("the state is packed")
+	}
+}
+
 func measured(t *testing.T, m *Machine) int64 {
 	v := m.Publish()
 	defer v.Release()
