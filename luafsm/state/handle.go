@@ -157,12 +157,14 @@ func (t *Table) link() {
 	}
 }
 
-// linkShifted links the handles in t's sequence from pos on. Other packed tables shift like strings.
+// linkShifted links the handles in t's sequence from pos on. Other packed tables shift like strings, which hashes
+// them again. Only Store.Reach charges for that, so a store that has the room and no such charge links them too.
 func (t *Table) linkShifted(pos int) {
-	hs := &t.Store().handles
-	for i := pos; len(hs.unlinked) > 0 && i <= t.Len(nil); i++ {
-		if p, ok := t.at(nil).index(i).(*packed); ok && hs.unlinked[p] != nil {
-			hs.unlinked[p].link()
+	s := t.Store()
+	all := s.hasPacked && !s.packer.active && s.Reach == nil
+	for i := pos; (all || len(s.handles.unlinked) > 0) && i <= t.Len(nil); i++ {
+		if p, ok := t.at(nil).index(i).(*packed); ok && (all || s.handles.unlinked[p] != nil) {
+			t.handle(indexKey(i), p).link()
 		}
 	}
 }
