@@ -23,9 +23,8 @@ const (
 	// neverEnoughRoom is that number for an outgrown state.
 	neverEnoughRoom = quotaMax
 
-	// keyUnpackedQuota is a key in the "settings" section. It holds limits.unpackedCapacity from before the last change
-	// of state_bytes, if the state was outgrown then. A higher quota adds no memory, so it must not end the packing:
-	// a restore, or updates that no quota refuses, would unpack the state to several times its size.
+	// keyUnpackedQuota is a key in the "settings" section. It is the unpacked size that the voters are known to hold, if
+	// a higher quota can't be trusted for that: see noteUnpackedQuota and limitUnpackedQuota.
 	keyUnpackedQuota = "state_bytes_unpacked"
 
 	// The voters' memory has a margin of 1/marginShare beyond the capacity.
@@ -58,13 +57,31 @@ func (l *limits) unpackedCapacity() int64 {
 	return min(l.capacity(), max(l.derivedQuota, l.unpackedQuota))
 }
 
-// noteUnpackedQuota updates keyUnpackedQuota, within the transaction that changes state_bytes.
+// knowsUnpackedRoom reports whether keyUnpackedQuota applies. Without a derived quota, the quota is all that is known
+// about the voters' memory.
+func (l *limits) knowsUnpackedRoom() bool { return l.countsSavings() && l.derivedQuota > 0 }
+
+// noteUnpackedQuota updates keyUnpackedQuota, within the transaction that changes state_bytes. A higher quota adds no
+// memory, so it must not end the packing: a restore, or updates that no quota refuses, would unpack the state to
+// several times its size.
 func (m *Machine) noteUnpackedQuota(settings *state.Table) {
+	l := m.limits
 	stored := lua.LNil
-	if m.limits.derivedQuota > 0 && m.outgrown() { // otherwise the quota is all that is known about the memory
-		stored = lua.LNumber(m.limits.unpackedCapacity())
+	if l.knowsUnpackedRoom() && (m.outgrown() || l.heldQuota > 0) {
+		stored = lua.LNumber(l.unpackedCapacity())
 	}
 	must(settings.SetString(keyUnpackedQuota, stored))
+}
+
+// limitUnpackedQuota lowers keyUnpackedQuota to the unpacked size, within the transaction that starts a hold. The hold
+// caps only the size, so small tables could otherwise replace other data, and take several times its memory.
+func (m *Machine) limitUnpackedQuota(settings *state.Table) {
+	l := m.limits
+	if !l.knowsUnpackedRoom() || l.unpackedCapacity() == l.derivedQuota {
+		return
+	}
+	unpacked := m.inQuota() + m.store.UnpackedSize() - m.store.Size()
+	must(settings.SetString(keyUnpackedQuota, lua.LNumber(min(max(unpacked, l.derivedQuota), l.unpackedCapacity()))))
 }
 
 // unpackedLimit returns the value for limits.unpackedMax.

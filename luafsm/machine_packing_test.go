@@ -336,6 +336,28 @@ func TestQuotaRaisedInAdvanceDefersPacking(t *testing.T) {
 	}
 }
 
+// A hold caps the size. With a quota far above the voters' memory, records must not take three times the memory
+// of the texts that they replace.
+func TestHeldStateIsPackedBeforeItGrows(t *testing.T) {
+	r := newRowsRig(t, MachineVersion)
+	r.set(settingQuota, 16*smallQuota)
+	for range 40 {
+		r.mustExec(`table.insert(data.list, ("x"):rep(100000))`)
+	}
+	r.callMany(20, "data", "add", func(int) []any { return []any{100} })
+	r.set(command.HeldQuota, 1)
+	r.set(settingQuota, 32*smallQuota)
+	held := r.m.Weight()
+	r.mustExec(updateAllRows) // the hold itself limits no call
+	for range 40 {
+		r.mustExec(`table.remove(data.list)`)
+		r.callMany(7, "data", "add", func(int) []any { return []any{100} })
+		if weight := r.m.Weight(); weight > held*9/8+overdraftBytes {
+			t.Fatalf("the weight has grown from %d to %d", held, weight)
+		}
+	}
+}
+
 func measured(t *testing.T, m *Machine) int64 {
 	v := m.Publish()
 	defer v.Release()
