@@ -415,7 +415,7 @@ func TestWriteLimitOfSmallVoters(t *testing.T) {
 		want    string
 	}{
 		{9, 256 << 20, ""},
-		{MachineVersion, 256 << 20, "write limit of a call reached: the voters have the memory for 167772 writes"},
+		{MachineVersion, 256 << 20, "write limit of a call reached: the voters have the memory for 131072 writes"},
 		{MachineVersion, 512e6, ""},
 	} {
 		r := newRowsRig(t, c.version)
