@@ -14,6 +14,10 @@ func (s *Store) Growth(sections []string, enough int64) int64 {
 	for _, name := range sections {
 		g.unpacked += s.Section(name).h.sizes().unpacked
 	}
+	// Fast path: there is enough room even if no table is small any more. Then none has to be measured.
+	if most := g.unpacked + s.fork.base.saving; most <= enough {
+		return most
+	}
 	if s.countsSavings {
 		g.compareSavings(sections)
 	}
