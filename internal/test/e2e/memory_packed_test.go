@@ -196,7 +196,11 @@ func (s *packedStress) readHistory(node *process, script string) {
 		s.t.Errorf("blame printed %s, want the index %s", got, mistake)
 	}
 	s.syncsh("rehearse", script, "--from", mistake, "--data", node.data)
+	// undo keeps two states and a reserve. It gets what a node of the advised size, at least 512 MiB, leaves free.
+	limited := s.cli
+	s.cli = limitedBinary(s.t, 512-node.peakMiB(s.t))
 	s.syncsh("undo", mistake, "--yes", "--data", node.data)
+	s.cli = limited
 	if got := s.syncsh("eval", "accounts.rows.acct7.owner"); !strings.Contains(got, "user7") {
 		s.t.Errorf("after the undo, the owner is %s", got)
 	}
