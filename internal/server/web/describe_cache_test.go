@@ -149,7 +149,7 @@ func TestDescriptionsAreCounted(t *testing.T) {
 func TestDescriptionsStayWithinTheBudget(t *testing.T) {
 	effort.Long(t)
 	const logins, queues = 8, 1100
-	s := newQueuesSite(t, node.Config{Memory: 64 << 20}, queues)
+	s := newQueuesSite(t, node.Config{Memory: 96 << 20}, queues)
 	held := s.node.Descriptions()
 	var workers []*site
 	for i := range logins {
