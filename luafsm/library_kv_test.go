@@ -195,6 +195,7 @@ for i = %d, %d do kv:put("app/" .. i, document, 60) end`, first, first+99))
 
 // A live range whose values hold more than 4,096 tables runs again after a write to another key.
 func TestLiveKVRangeOfManyTables(t *testing.T) {
+	skipCountOfRunsIfPacked(t)
 	r := libraryRig(t, "kv", `for i = 1, 2100 do kv:set("app/" .. i, {name = "ann", tags = {i}}) end`, "nil")
 	for limit, want := range map[int]int{2000: 0, 2100: 1} {
 		l := NewLive(NewQuerier())
