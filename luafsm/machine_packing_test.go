@@ -392,7 +392,7 @@ func TestResetClockOfPackedRecords(t *testing.T) {
 	rows := r.fillRows()
 	largest := 0
 	r.m.store.Admit = func() error {
-		largest = max(largest, r.m.store.Logged())
+		largest = max(largest, r.m.store.TablesWritten())
 		return nil
 	}
 	r.m.ResetClock(r.clock+60_000, map[string][]string{"data.lua": {"rows.*.opened"}})
@@ -401,26 +401,31 @@ func TestResetClockOfPackedRecords(t *testing.T) {
 		r.expect("a shifted time", r.field("data", "rows", fmt.Sprint("acct", i), "opened"), "1060.5")
 	}
 	if largest > batchTimers {
-		t.Errorf("one transaction made %d writes", largest)
+		t.Errorf("one transaction wrote to %d tables", largest)
 	}
 }
 
-// Voters with less than 512 MB lack the memory for the undo log of a chunk that only writes.
+// Voters with less than 512 MB lack the memory for the undo log of a chunk that changes every record. Many
+// writes to the same table need far less.
 func TestWriteLimitOfSmallVoters(t *testing.T) {
 	effort.Long(t)
-	const writes = `for i = 1, 210000 do data.count = i end`
+	const changeAll = `for _, row in ipairs(data.list) do row.n = -1 end`
 	for _, c := range []struct {
 		version int
 		memory  float64
 		want    string
 	}{
-		{9, 256 << 20, ""},
-		{MachineVersion, 256 << 20, "write limit of a call reached: the voters have the memory for 131072 writes"},
+		{9, 128 << 20, ""},
+		{MachineVersion, 128 << 20, "write limit of a call reached: the voters have the memory to change 65536 tables"},
 		{MachineVersion, 512e6, ""},
 	} {
 		r := newRowsRig(t, c.version)
 		r.set(command.DerivedQuota, float64(int(c.memory/4)&^(1<<20-1)))
-		if got := r.exec(writes); !strings.Contains(got, c.want) || c.want == "" && got != "" {
+		for range 7 {
+			r.mustExec(`for i = 1, 10000 do table.insert(data.list, {n = i}) end`)
+		}
+		r.mustExec(`for i = 1, 70000 do data.count = i end`)
+		if got := r.exec(changeAll); !strings.Contains(got, c.want) || c.want == "" && got != "" {
 			t.Errorf("version %d with %v bytes: got %q, want %q", c.version, c.memory, got, c.want)
 		}
 	}
