@@ -421,8 +421,8 @@ func TestWriteLimitOfSmallVoters(t *testing.T) {
 	} {
 		r := newRowsRig(t, c.version)
 		r.set(command.DerivedQuota, float64(int(c.memory/4)&^(1<<20-1)))
-		for range 7 {
-			r.mustExec(`for i = 1, 10000 do table.insert(data.list, {n = i}) end`)
+		for range 140 {
+			r.mustExec(`for i = 1, 500 do table.insert(data.list, {n = i}) end`)
 		}
 		r.mustExec(`for i = 1, 70000 do data.count = i end`)
 		if got := r.exec(changeAll); !strings.Contains(got, c.want) || c.want == "" && got != "" {
