@@ -21,7 +21,7 @@ def say(line):
 
 def begin(job):
     say(f"began {job.value} {job.tries}")
-    if job.key is not None:
+    if getattr(job, "key", None) is not None:  # the clients of earlier releases have no key
         say(f"key {job.key}")
     kind = job.value if job.tries == 1 else "succeed"
     if kind == "raise" or job.value == "poison":
