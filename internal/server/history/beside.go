@@ -70,8 +70,10 @@ func (p *Past) deployedCopy(ctx context.Context, t *tally, scripts []command.Scr
 // no such index. If the scripts are first deployed later, the copy is made again there.
 //
 // The copy is made anew after a load of an object that the final migration changes. The new methods
-// did not write that data, and the new migrate need not understand the backup's version. The same goes for
-// an undo, whose values have the old form. The calls in its entry are skipped.
+// did not write that data, and the new migrate need not understand the backup's version. The calls and ticks
+// that follow the load in its entry are skipped, since the old copy may have refused the data, or still be
+// migrating it. The copy is also made anew after an undo, whose values have the old form. All calls in its
+// entry are skipped.
 func (p *Past) beside(ctx context.Context, t *tally, scripts []command.Script, final *migrated) (replay, error) {
 	m, compare := t.machine, t.compare
 	t.earlier.current = final.follows(m)
@@ -90,10 +92,12 @@ func (p *Past) beside(ctx context.Context, t *tally, scripts []command.Script, f
 	})
 	migrating, _ := m.Migrations()
 	stepped := migrating > 0 // after a stepwise migration, ticks are not comparable: they fire different timers
+	var loadedAt uint64      // where the current entry loads an object that the migration changes, or 0
 	compareSecond := func(index uint64, cmd []byte, _ *luafsm.Outcome, now luafsm.Outcome) {
 		c, _ := command.Decode(cmd)
 		second.ranChunks = second.ranChunks || c.Kind == command.Exec
-		if !stepped || c.Kind != command.Tick {
+		followsLoad := loadedAt > 0 && index > loadedAt
+		if !followsLoad && (!stepped || c.Kind != command.Tick) {
 			compare(index, cmd, &now, real[index])
 		} else if !postponed(real[index]) {
 			compare(index, cmd, nil, real[index])
@@ -124,6 +128,7 @@ func (p *Past) beside(ctx context.Context, t *tally, scripts []command.Script, f
 		migrating, _ = m.Migrations()
 		stepped = stepped || migrating > 0
 		codeChanged, undone := hasCommand(e, changesCode), hasCommand(e, undoesAffected)
+		loadedAt = findCommand(e, loadsAffected)
 		if second.machine != nil && undone {
 			t.skipEntry(e, real)
 		} else if second.machine != nil {
@@ -147,7 +152,7 @@ func (p *Past) beside(ctx context.Context, t *tally, scripts []command.Script, f
 			t.earlier.current = final.follows(m)
 		}
 		retry := second.machine == nil && (before > 0 && migrating == 0 || codeChanged)
-		if err == nil && (retry || undone || t.atFirstDeploy(final) || hasCommand(e, loadsAffected)) {
+		if err == nil && (retry || undone || t.atFirstDeploy(final) || loadedAt > 0) {
 			if second.origin != nil {
 				second.origin.Release() // m would keep all that it overwrites
 			}
@@ -191,13 +196,18 @@ func changesCode(c *command.Command) bool {
 }
 
 func hasCommand(e raft.Entry, matches func(*command.Command) bool) bool {
+	return findCommand(e, matches) > 0
+}
+
+// findCommand returns the log index of the first command in e that matches, or 0.
+func findCommand(e raft.Entry, matches func(*command.Command) bool) uint64 {
 	batch, _ := command.ReadBatch(e.Data, e.Span)
-	for _, cmd := range batch.Commands() {
+	for i, cmd := range batch.Commands() {
 		if c, _ := command.Decode(cmd); matches(&c) {
-			return true
+			return uint64(e.First()) + uint64(i)
 		}
 	}
-	return false
+	return 0
 }
 
 // affectsAny reports whether the migration changes one of the given objects of m, or its prototype.

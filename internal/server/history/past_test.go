@@ -1,6 +1,7 @@
 package history
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -626,6 +627,47 @@ func TestRehearsalInSteps(t *testing.T) {
 	}
 	if _, err := p.Rehearse(context.Background(), []command.Script{accountsScript(3, `assert(i < 3, "a bug")`)}, 0, last); err == nil || !strings.Contains(err.Error(), "a bug; the migration of acc would halt at step 3") {
 		t.Errorf("a later step that fails: %v", err)
+	}
+}
+
+// A load brings back an overdue timer, which fires in the same entry. With the rehearsed script, the
+// loaded object is still migrating then, so that tick can't be compared.
+func TestRehearsalOfTickAfterLoad(t *testing.T) {
+	fs := persist.NewMemFS()
+	w := newFakeNode(t, "n1", fs)
+	withTimer := func(version int) command.Script {
+		s := accountsScript(version, "")
+		s.Source += "\n" + `function A.replicated:plan() after(1, "add", 1) end`
+		return s
+	}
+	w.commit(command.AppendUpgrade(nil, luafsm.MachineVersion))
+	w.deploy(withTimer(1))
+	w.commit(call("acc", "plan"))
+
+	var backup bytes.Buffer
+	w.must(w.m.Publish().Dump(&backup))
+	plan, pages, err := luafsm.Extract(&backup, []string{"acc"}, luafsm.Options{})
+	w.must(err)
+	plan.Replace = true
+	plan.Margin = 0
+	w.commit(tick)
+	w.commit(command.AppendLoadBegin(nil, 1, plan))
+	for i, page := range pages {
+		w.commit(command.AppendLoadPage(nil, 1, uint64(i+1), page))
+	}
+	w.commit(command.AppendLoadCommit(nil, 1, plan.Names()), tick)
+	w.commit(call("acc", "plan"))
+	last := w.commit(tick)
+
+	r, err := open(t, "n1", fs).Rehearse(t.Context(), []command.Script{withTimer(2)}, 0, last)
+	w.must(err)
+	for _, m := range r.Methods {
+		for _, d := range m.Differences {
+			t.Errorf("%s at %d: %s, want no difference", m.Name, d.Index, d.Kind)
+		}
+	}
+	if r.Calls() != 4 || r.Untried != 1 {
+		t.Errorf("%d calls were compared and %d skipped, want 4 and 1", r.Calls(), r.Untried)
 	}
 }
 
