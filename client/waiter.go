@@ -20,7 +20,6 @@ type waiter struct {
 	check func(ctx context.Context) bool
 
 	interval  time.Duration // how often to poll while the watch reports nothing
-	first     time.Duration // the time until the first poll, if it is not 0
 	connected bool          // a node has responded before, so keep retrying through outages
 }
 
@@ -39,9 +38,6 @@ func (w *waiter) until(ctx context.Context, attempt func() (bool, error)) error 
 			return err
 		}
 		pause := w.interval
-		if wake == nil && w.first != 0 {
-			pause = w.first
-		}
 		if err != nil && ctx.Err() == nil {
 			w.c.warned.noteFailure(err, began)
 			pause = jitter(retryMax)

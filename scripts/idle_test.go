@@ -256,7 +256,7 @@ func TestOutageDropsNoDeadLetter(t *testing.T) {
 }
 
 // The queue keeps the second of two jobs for a dead worker, and its alarm is late, as when other timers are
-// behind. The live worker, which was turned away, gets that job once the claim has ended.
+// behind. The live worker, which was turned away, gets that job when it next checks its place.
 func TestJobOfADeadWorkerNeedsNoAlarm(t *testing.T) {
 	effort.Long(t)
 	forEachWorker(t, func(t *testing.T, nodes *cluster.Cluster, c *client.Client, w worker) {
@@ -268,7 +268,7 @@ func TestJobOfADeadWorkerNeedsNoAlarm(t *testing.T) {
 		execLua(t, c, `queue:put(1) queue:put(2)`)
 		time.Sleep(200 * time.Millisecond)
 		expectField(t, c, "count", 1)
-		time.Sleep(200 * time.Millisecond)
+		time.Sleep(5 * time.Second)
 		expectField(t, c, "count", 0)
 	})
 }

@@ -84,6 +84,25 @@ func TestLongestWaitingWorkerIsNext(t *testing.T) {
 	})
 }
 
+// Jobs arrive at a steady rate. If the nearest worker checked its place soon after it began to wait,
+// then at some rates it would take each job before the worker that was woken for it.
+func TestWorkersTakeTurnsAtSteadyRates(t *testing.T) {
+	effort.Long(t)
+	memnet.Test(t, func(t *testing.T) {
+		nodes, c := startQueue(t)
+		names, begun := startTeam(t, nodes)
+		for gap := 300 * time.Millisecond; gap < time.Second; gap += 20 * time.Millisecond {
+			for range names {
+				execLua(t, c, `queue:put(0)`)
+				time.Sleep(gap)
+			}
+			if got := begun.drain(); !slices.Equal(got, names) {
+				t.Fatalf("jobs that were %v apart went to %v, want %v", gap, got, names)
+			}
+		}
+	})
+}
+
 // The nearest worker could ask for all jobs of a burst before the others have heard of it.
 func TestSmallBurstIsShared(t *testing.T) {
 	for size := 2; size <= 5; size++ {

@@ -11,11 +11,8 @@ local unlisted = {}
 -- A wait of fewer seconds does not join the queue's list of idle workers, which takes two writes.
 local listed_least = 5
 
--- Seconds after which a listed worker first checks its place. The queue may have kept a job for
--- a dead worker for 0.25 s, and its alarm may be late.
-local first_check = 0.3
-
--- Seconds between later checks. A script without a list, if deployed meanwhile, would never wake it.
+-- Seconds after which a listed worker checks its place. A script without a list, if deployed
+-- meanwhile, would never wake it.
 local listed_check = 60
 
 local outages = {timeout = true, no_leader = true, overloaded = true, closed = true, diverged = true}
@@ -161,7 +158,11 @@ end
 local function await_job(queue, deadline, taker)
   local changes, listed = taker.changes, taker.waiting
   local no_job = listed or 0                 -- the watch's value while there is none
-  local check_at = now() + first_check
+  local check_at = now() + listed_check
+  if listed and type(changes.value) == "number" then -- jobs are kept for others for so many seconds
+    no_job = changes.value
+    check_at = now() + changes.value
+  end
   while not (taker.stopped or changes.stopped or changes.blind) do
     if changes.value ~= no_job or listed and now() >= check_at then
       check_at = now() + listed_check

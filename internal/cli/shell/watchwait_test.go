@@ -161,11 +161,6 @@ func TestWaitingSendsNoRequests(t *testing.T) {
 				})
 				return <-n
 			})
-			if strings.Contains(k.wait, "queue:") { // a worker checks its place once, in case a dead one has claimed a job
-				if err := s.Input(ctx, "input", 1, "sleep(0.4)"); err != nil {
-					t.Fatal(err)
-				}
-			}
 			asked := c.requests.Load() - before
 			if err := s.Input(ctx, "input", 1, "sleep(0.6)"); err != nil {
 				t.Fatal(err)

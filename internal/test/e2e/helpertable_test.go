@@ -99,9 +99,8 @@ func TestHelperTable(t *testing.T) {
 	c.syncsh("status", "--wait", "60s", "-c", c.connect())
 	admin := c.dial(t.Context())
 	builtins := scripts.All()
-	noPolls := strings.NewReplacer("first_check = 0.3", "first_check = 3600", "listed_check = 60", "listed_check = 3600")
-	for i := range builtins { // Lua's workers have polls of their own
-		builtins[i].Source = noPolls.Replace(builtins[i].Source)
+	for i := range builtins { // Lua's workers have a poll of their own
+		builtins[i].Source = strings.Replace(builtins[i].Source, "listed_check = 60", "listed_check = 3600", 1)
 	}
 	if _, _, err := admin.Deploy(t.Context(), builtins); err != nil {
 		t.Fatal(err)
@@ -146,17 +145,14 @@ func (c *cluster) buildContenders(dir string) map[string][]string {
 
 	// A poll would hide a missed wakeup. Each wait therefore lasts until its deadline, or an hour.
 	python, typescript := filepath.Join(dir, "syncsh.py"), filepath.Join(dir, "syncsh.ts")
-	rewrite(t, python, python, "_UNWATCHED = 0.5", "_UNWATCHED = 3600", "+ pause, self.by", "+ 3600, self.by")
-	rewrite(t, typescript, typescript, "const _POLL = 1000", "const _POLL = 3600_000", "Math.min(interval,", "Math.min(interval + 3600_000,")
+	rewrite(t, python, python, "_UNWATCHED = 0.5", "_UNWATCHED = 3600", "+ interval, self.by", "+ 3600, self.by")
+	rewrite(t, typescript, typescript, "const _POLL = 1000", "const _POLL = 3600_000", "Math.min(wait.interval,", "Math.min(3600_000,")
 	overlay := map[string]string{
 		"testdata/contender/contender.go": filepath.Join(dir, "contender.go"),
 		"testdata/contender/syncsh.go":    filepath.Join(dir, "syncsh.go"),
 	}
 	for file, changes := range map[string][]string{
-		"../../../client/waiter.go": {
-			"blindPoll = 500 * time.Millisecond", "blindPoll = time.Hour",
-			"pause := w.interval", "pause := time.Hour", "pause = w.first", "pause = time.Hour",
-		},
+		"../../../client/waiter.go": {"blindPoll = 500 * time.Millisecond", "blindPoll = time.Hour", "pause := w.interval", "pause := time.Hour"},
 		"../../cli/shell/watchwait.go": {
 			"signalWaitMax = 5 * time.Second", "signalWaitMax = time.Hour", "min(max(2*n.pause, lookMin), lookMax)", "time.Hour",
 		},

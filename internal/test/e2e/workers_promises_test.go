@@ -165,20 +165,15 @@ func signalStopsBusyWorker(s *workerStaff) {
 	s.forbidOutput("began late")
 }
 
-// The queue keeps the second of two jobs for a dead worker, and turns the live one away. Its alarm and the
-// worker's regular polls take an hour here, so only the first poll can find the job.
+// The queue keeps the second of two jobs for a dead worker, and turns the live one away. Its alarm takes
+// an hour here, so the worker must find the job when it checks its place.
 // TestJobOfADeadWorkerNeedsNoAlarm in scripts has Go and Lua.
 func jobOfDeadWorkerIsTaken(s *workerStaff) {
 	s.workers = slices.DeleteFunc(s.workers, func(w *staffWorker) bool {
 		return w.concurrency != 1 || w.way == "go" || w.way == "lua"
 	})
-	shared := s.programs
-	s.programs = s.t.TempDir()
-	s.check(os.CopyFS(s.programs, os.DirFS(shared)))
-	rewrite(s.t, shared+"/syncsh.py", s.programs+"/syncsh.py", "by - _now(), 5, first", "by - _now(), 3600, first")
-	rewrite(s.t, shared+"/syncsh.js", s.programs+"/syncsh.js", "(false), interval: 5000", "(false), interval: 3600000")
 	queue, _ := scripts.Get("queue.lua")
-	file := filepath.Join(s.programs, queue.Name)
+	file := filepath.Join(s.t.TempDir(), queue.Name)
 	s.check(os.WriteFile(file, []byte(queue.Source), 0o600))
 	rewrite(s.t, file, file, "self.alarm = after(seconds,", "self.alarm = after(3600,",
 		"now() < claim_ends", "not idle.has(self, key)") // however slow the worker is, it is turned away once

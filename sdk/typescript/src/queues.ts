@@ -53,10 +53,6 @@ type _ReserveMethod = "reserve_or_wait" | "reserve_once" | "reserve";
 
 const _LEAVE = 1000; // milliseconds for leaving the list of idle workers. If that fails, one job starts a little later.
 
-// Milliseconds after which a listed worker first checks the queue. That may have kept a job for a dead worker for
-// 0.25 s, and the timer that then wakes the others may be late.
-const _FIRST_POLL = 300;
-
 // The loops that a consumer adds for each job that was ready when it asked. A burst thus fills 100 slots in six round
 // trips.
 const _LOOPS_PER_JOB = 3;
@@ -87,7 +83,6 @@ class _Reserver<T> {
       // The wait starts again if the queue lists this worker, or fails to, against expectations.
       for (let listed = this.#method === "reserve_or_wait"; ; listed = this.#waiting) {
         Object.assign(this.#wait, this.#target(listed));
-        this.#wait.first = listed ? _FIRST_POLL : undefined;
         const attempt = async () => (await this.#attempt()) ?? (this.#waiting === listed ? null : "again");
         const job = await until<_Job<T> | "again">(this.#cluster, this.#wait, attempt);
         if (job !== "again") return job;

@@ -22,8 +22,6 @@ export interface _Wait {
   /** Set once a watch was denied: what remains. */
   fallback?: "signals" | "polling";
   interval: number;
-  /** The interval after the first attempt, if that differs. */
-  first?: number | undefined;
   by: number;
   /** Whether a node has responded before: then outages are outlasted. */
   connected: boolean;
@@ -49,7 +47,6 @@ function warnOfOutage(cluster: Cluster, e: unknown, sent: number) {
  * Repeats an attempt whenever a watch suggests that it may succeed. Resolves to null at the deadline or when aborted.
  */
 export function until<T>(cluster: Cluster, wait: _Wait, attempt: () => Promise<T | null>): Promise<T | null> {
-  let interval = wait.first ?? wait.interval;
   let wake = new AbortController();
   let listening: AbortController | undefined;
   const nudge = () => wake.abort();
@@ -77,8 +74,10 @@ export function until<T>(cluster: Cluster, wait: _Wait, attempt: () => Promise<T
           continue;
         }
         if (!listening) startListening();
-        await sleep(Math.min(interval, wait.fallback === "polling" ? _POLL : Infinity, wait.by - now()), wake.signal);
-        interval = wait.interval;
+        await sleep(
+          Math.min(wait.interval, wait.fallback === "polling" ? _POLL : Infinity, wait.by - now()),
+          wake.signal,
+        );
       }
       return null;
     } finally {

@@ -18,9 +18,6 @@ from .waiter import _Waiter
 # The methods that reserve a job. A consumer uses the first that the deployed queue has, and its user may call.
 _RESERVE_METHODS = "reserve_or_wait", "reserve_once", "reserve"
 _LEAVE = 1  # seconds for leaving the list of idle workers. If that fails, one job starts a little later.
-# Seconds after which a listed worker first checks the queue. That may have kept a job for a dead worker for 0.25 s,
-# and the timer that then wakes the others may be late.
-_FIRST_POLL = 0.3
 
 
 class _TakerGroup:
@@ -139,8 +136,7 @@ class _Taker:
             else:
                 self.waiter.follow([self._object, "ready_count"], bool, ())
                 self.waiter.topic = "ready"
-            first = _FIRST_POLL if listed else None
-            result: _Reservation | typing.Literal[False] | None = self.waiter.until(attempt, by - _now(), 5, first)
+            result: _Reservation | typing.Literal[False] | None = self.waiter.until(attempt, by - _now(), 5)
             if result is not False:
                 return result
             listed = self._waiting

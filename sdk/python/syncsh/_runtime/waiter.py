@@ -75,12 +75,10 @@ class _Waiter:
         """Sets what to wait for. The watch starts after the first attempt, which may therefore still change it."""
         self._path, self._promising, self._query = path, promising, query
 
-    def until(
-        self, attempt: typing.Callable[[], Any], timeout: float | None, interval: float, first: float | None = None
-    ) -> Any:
+    def until(self, attempt: typing.Callable[[], Any], timeout: float | None, interval: float) -> Any:
         """Returns the first result that is not None, or None after the timeout.
 
-        Outlasts outages once it has connected. first: the interval after the first attempt, if that differs.
+        Outlasts outages once it has connected.
         """
         self.by = math.inf if timeout is None else _now() + timeout
         with contextlib.ExitStack() as stack:
@@ -97,12 +95,11 @@ class _Waiter:
                 _OUTAGES.pop(self._cluster, None)
                 if result is not None or _now() >= self.by:
                     return result
-                pause = interval if watching or first is None else first
                 if not watching:
                     watching = True
                     watches = self._cluster._waiting_watches(self._path, self.topic)
                     _in_thread(self._watch, *[stack.enter_context(contextlib.closing(watch)) for watch in watches])
-                self._pause(began, min(_now() + pause, self.by))
+                self._pause(began, min(_now() + interval, self.by))
         return None
 
     def cancel(self) -> None:

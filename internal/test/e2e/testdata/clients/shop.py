@@ -266,7 +266,7 @@ def check_helpers_wait_for_signals(app):
             waits.release()
         return result
 
-    def without_polling(waiter, attempt, timeout, *_):
+    def without_polling(waiter, attempt, timeout, _):
         return until(waiter, lambda: (attempt(), waits.release())[0], timeout, FOREVER)
 
     def after_subscription(function, *args):
