@@ -103,6 +103,28 @@ func TestWorkersTakeTurnsAtSteadyRates(t *testing.T) {
 	})
 }
 
+// Jobs arrive in pairs, so the near worker is turned away from the second. If it soon asked again, it would
+// take a job of the next pair from the distant workers.
+func TestWorkerThatWasTurnedAwayKeepsItsTurn(t *testing.T) {
+	effort.Long(t)
+	memnet.Test(t, func(t *testing.T) {
+		_, c := startQueue(t)
+		begun := make(reports, 100)
+		go runLua(t.Context(), c, `queue:run(function(value) print(value) end)`, begun, io.Discard)
+		time.Sleep(time.Second)
+		listDead(t, c, 3) // the test acts for the distant workers
+		execLua(t, c, `queue:put("a") queue:put("b")`)
+		time.Sleep(100 * time.Millisecond)
+		execLua(t, c, `assert(queue:reserve_or_wait("!1"))`)
+		time.Sleep(100 * time.Millisecond)
+		execLua(t, c, `queue:put("c") queue:put("d")`)
+		time.Sleep(200 * time.Millisecond)
+		if got := begun.drain(); !slices.Equal(got, []string{"a"}) {
+			t.Errorf("the near worker got the jobs %v, want only a", got)
+		}
+	})
+}
+
 // The nearest worker could ask for all jobs of a burst before the others have heard of it.
 func TestSmallBurstIsShared(t *testing.T) {
 	for size := 2; size <= 5; size++ {

@@ -159,7 +159,7 @@ local function await_job(queue, deadline, taker)
   local changes, listed = taker.changes, taker.waiting
   local no_job = listed or 0                 -- the watch's value while there is none
   local check_at = now() + listed_check
-  if listed and type(changes.value) == "number" then -- jobs are kept for others for so many seconds
+  if listed and type(changes.value) == "number" then -- it was turned away; see lib/idle.lua
     no_job = changes.value
     check_at = now() + changes.value
   end
