@@ -29,7 +29,9 @@ func (c *Client) PendingTimers(ctx context.Context, object, after string, limit 
 		if err != nil {
 			return nil, "", err
 		}
-		if timers, next = append(timers, page.Timers...), page.Next; next == "" {
+		timers = append(timers, page.Timers...)
+		next = page.Next
+		if next == "" {
 			break
 		}
 	}

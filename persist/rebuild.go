@@ -318,7 +318,9 @@ func (b *builder) build(r *SnapshotReader, meta *raft.SnapshotMeta, hard raft.Ha
 		if err := d.Sync(); err != nil {
 			return err
 		}
-		if entries, save = entries[n:], (raft.Save{}); len(entries) == 0 {
+		entries = entries[n:]
+		save = raft.Save{}
+		if len(entries) == 0 {
 			break
 		}
 	}

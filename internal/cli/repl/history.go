@@ -118,7 +118,9 @@ func (h *history) entry(i int) string {
 func (h *history) found() (line string, ok bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if ok, h.moved = h.moved, false; ok {
+	ok = h.moved
+	h.moved = false
+	if ok {
 		line = h.cells.stored(h.entry(h.at))
 	}
 	return line, ok

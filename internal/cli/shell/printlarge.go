@@ -55,7 +55,9 @@ func streamTable(out *bufio.Writer, c *scan.Cursor, path command.Path, page comm
 	out.WriteByte('{')
 	err := c.Each(path, page, func(e command.Entry) error {
 		out.WriteString(separator)
-		if n, separator = n+1, ", "; n > page.Length {
+		n++
+		separator = ", "
+		if n > page.Length {
 			k, err := decodeOne(e.Key)
 			if err != nil {
 				return err

@@ -62,7 +62,9 @@ func (r *Replica) tickUpgrades() {
 	if r.IsLeader() {
 		r.considerUpgrade()
 	} else if u.tellIn--; u.tellIn <= 0 || u.leader != r.raft.Leader() {
-		if u.tellIn, u.leader = runsTicks, r.raft.Leader(); u.leader != 0 {
+		u.tellIn = runsTicks
+		u.leader = r.raft.Leader()
+		if u.leader != 0 {
 			r.sendToPeer(u.leader, wire.PeerMessage{Runs: &wire.Runs{Machine: r.cfg.Runs}})
 		}
 	}

@@ -55,14 +55,19 @@ func (o *options) parseActing(header http.Header, query url.Values) (err error) 
 
 // parseName parses the value of actingHeader.
 func parseName(value string) (name string, proxied bool, err error) {
-	if quoted, isProxys := strings.CutPrefix(value, proxyPrefix); !isProxys {
+	quoted, proxied := strings.CutPrefix(value, proxyPrefix)
+	switch {
+	case !proxied:
 		if name, err = url.PathUnescape(value); err != nil {
 			return "", false, badArgument("invalid %s: %v; write a percent sign as %%25", actingHeader, err)
 		}
-	} else if len(quoted) < 2 || quoted[0] != '"' || quoted[len(quoted)-1] != '"' {
+	case len(quoted) < 2 || quoted[0] != '"' || quoted[len(quoted)-1] != '"':
 		return "", false, badArgument(`invalid %s: expected %s"NAME"`, actingHeader, proxyPrefix)
-	} else if name, proxied = quoted[1:len(quoted)-1], true; name == "" || strings.HasSuffix(name, ":") {
-		return "", false, denied("the proxy has not named a visitor") // all such requests would share one name
+	default:
+		name = quoted[1 : len(quoted)-1]
+		if name == "" || strings.HasSuffix(name, ":") {
+			return "", false, denied("the proxy has not named a visitor") // all such requests would share one name
+		}
 	}
 	if err := command.CheckActing(name); err != nil {
 		return "", false, badArgument("invalid %s: %v", actingHeader, err)

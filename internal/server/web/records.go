@@ -120,7 +120,9 @@ func (st *stream) picture(index uint64) pageEncoder {
 			}
 		}
 		if !p.More {
-			if r.b, tables = t.AppendEnd(r.b), tables[:len(tables)-1]; len(tables) == 0 {
+			r.b = t.AppendEnd(r.b)
+			tables = tables[:len(tables)-1]
+			if len(tables) == 0 {
 				r.raw("}]\n\n")
 			}
 		}

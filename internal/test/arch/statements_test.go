@@ -14,12 +14,12 @@ import (
 func TestInitialStatementsAreTested(t *testing.T) {
 	for _, s := range slices.Concat(sources(t), parseModule(t, true)) {
 		for _, at := range unrelatedInits(s.ast) {
-			t.Errorf("%s: the condition tests nothing that this statement produces; move it to its own line", s.fset.Position(at))
+			t.Errorf("%s: this statement does something that the condition does not test; move it to its own line", s.fset.Position(at))
 		}
 	}
 }
 
-// unrelatedInits returns the positions of the initial statements that assign nothing that is tested.
+// unrelatedInits returns the positions of the initial statements with an assignment that is not tested.
 // The conditions of else-if branches and the cases of a switch count as tests.
 func unrelatedInits(file *ast.File) []token.Pos {
 	var found []token.Pos
@@ -31,8 +31,11 @@ func unrelatedInits(file *ast.File) []token.Pos {
 		isTested := func(e ast.Expr) bool {
 			return slices.ContainsFunc(tests, func(test ast.Node) bool { return mentions(test, types.ExprString(e)) })
 		}
-		if !slices.ContainsFunc(assignedBy(init), isTested) {
-			found = append(found, init.Pos())
+		for _, targets := range assignments(init) {
+			if !slices.ContainsFunc(targets, isTested) {
+				found = append(found, init.Pos())
+				break
+			}
 		}
 	}
 	return found
@@ -62,15 +65,20 @@ func initAndTests(n ast.Node) (init ast.Stmt, tests []ast.Node) {
 	return nil, nil
 }
 
-// assignedBy returns the expressions to which a statement assigns.
-func assignedBy(s ast.Stmt) []ast.Expr {
+// assignments returns the targets of each assignment in a statement. "a, b = x, y" makes two. A
+// declaration counts as one, since its variables don't outlive the branches. Any other statement
+// counts as one without targets.
+func assignments(s ast.Stmt) [][]ast.Expr {
 	switch s := s.(type) {
 	case *ast.AssignStmt:
-		return s.Lhs
+		if s.Tok == token.ASSIGN && len(s.Rhs) > 1 {
+			return slices.Collect(slices.Chunk(s.Lhs, 1))
+		}
+		return [][]ast.Expr{s.Lhs}
 	case *ast.IncDecStmt:
-		return []ast.Expr{s.X}
+		return [][]ast.Expr{{s.X}}
 	}
-	return nil
+	return [][]ast.Expr{nil}
 }
 
 // mentions reports whether n contains an expression with the given text.
@@ -100,6 +108,8 @@ func TestUnrelatedInitsAreDetected(t *testing.T) {
 		"switch n := f(); { case a, n > 0: }":    0,
 		"switch v := f(); v.(type) {}":           0,
 		"if s.closed = true; s.client != nil {}": 1,
+		"if n, err = f(); err != nil {}":         0,
+		"if n, seen = f(), true; n > 0 {}":       1,
 		"if f(); ok {}":                          1,
 		"if n := f(); s.n > 0 { g(n) }":          1,
 		"if a {} else if s.n++; b {}":            1,
