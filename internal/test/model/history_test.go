@@ -153,7 +153,7 @@ func rehearse(r *run, p *history.Past, scripts []command.Script, from, to raft.I
 		}
 	}
 	if m, d := firstDifference(found); d != nil {
-		if r.steps[d.Index].haltedMigrations == 0 || !followsFromFinishing(m, d) {
+		if r.steps[d.Index].haltedMigrations == 0 || !followsFromFinishing(m, d, &found.Deployed) {
 			return fmt.Errorf("rehearse from %d to %d: %s at %d: %s %s", from, to, m.Name, d.Index, d.Kind, d.Error)
 		}
 	}
@@ -190,12 +190,18 @@ func firstDifference(found *history.Rehearsal) (method *history.Method, first *h
 
 // followsFromFinishing reports whether a difference is to be expected once the rehearsed scripts have
 // finished a migration that stayed halted in the log. The state then has another size, and the timers
-// that waited for the migration run. One of their methods fails at random.
-func followsFromFinishing(m *history.Method, d *history.Difference) bool {
+// that waited for the migration run. One of their methods fails at random, and the scripts may omit another.
+func followsFromFinishing(m *history.Method, d *history.Difference, deployed *command.Description) bool {
 	if strings.Contains(d.Error, "state quota exceeded") {
 		return true
 	}
-	return m.Name == "timers" && d.Error == "script: flaky"
+	if m.Name != "timers" {
+		return false
+	}
+	if strings.HasSuffix(d.Error, `has no method "optional"`) {
+		return slices.ContainsFunc(deployed.Scripts, func(s command.Script) bool { return strings.Contains(s.Source, "lean = true") })
+	}
+	return d.Error == "script: flaky"
 }
 
 // callsAfterLoads counts the calls in (from, to] that follow the commit of a load in the same entry.
