@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/scripts"
@@ -125,15 +126,27 @@ func (s *workerStaff) appliedIndex() int {
 	return int(status.Applied)
 }
 
+// awaitQuietLog waits until the log stops growing. A worker that has acknowledged a job looks for another,
+// although it is already listed as idle, and would take one that is put before then. The queue doesn't
+// show whether that request is still to come, so each round of a check allows more time for it.
+func (s *workerStaff) awaitQuietLog(round int) {
+	s.cluster.await("a quiet log", func() bool {
+		before := s.appliedIndex()
+		time.Sleep(time.Duration(round+1) * 50 * time.Millisecond)
+		return s.appliedIndex() == before
+	})
+}
+
 // checkTurns puts as many jobs as there are workers, one by one. Each worker must get one. If a job
 // woke them all, each would add an entry to the log.
 func (s *workerStaff) checkTurns(entriesPerJob int) {
 	var rounds []string
-	for range turnRounds {
+	for round := range turnRounds {
 		s.forgetOutput()
 		before, jobs := s.appliedIndex(), len(s.workers)
 		for i := range jobs {
 			s.runJob(fmt.Sprint("turn", i))
+			s.awaitQuietLog(round)
 		}
 		shares, entries := s.awaitBegun("turn", jobs), s.appliedIndex()-before
 		if slices.Max(shares) == 1 && entries <= entriesPerJob*jobs {
@@ -154,6 +167,7 @@ func (s *workerStaff) checkSmallBurst() {
 		shares := s.awaitBegun(value, len(s.workers))
 		s.touch(value)
 		s.awaitAllIdle()
+		s.awaitQuietLog(round)
 		if slices.Max(shares) == 1 {
 			return
 		}
