@@ -117,7 +117,7 @@ func TestSnapshotFails(t *testing.T) {
 
 // A lagging follower is installing a snapshot while the leader takes several newer ones. The
 // follower must then catch up from the leader's log, without needing a second snapshot.
-func TestCatchUpWhileSnapshoting(t *testing.T) {
+func TestCatchUpWhileSnapshotting(t *testing.T) {
 	c := newTestCluster(t, 3, 0)
 	c.snapshotEntries, c.compactHoldBytes = 5, 1<<20
 	for _, follower := range c.members {
