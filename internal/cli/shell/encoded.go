@@ -4,6 +4,7 @@ package shell
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/yuin/gopher-lua/ast"
 
@@ -62,4 +63,31 @@ func DryRunText(r command.Result) (string, error) {
 		return "", err
 	}
 	return x.text(), nil
+}
+
+// previewFieldsMax limits Preview.Fields.
+const previewFieldsMax = 1000
+
+// A Preview is the report of a dry run, for a page that shows the changes as a table.
+type Preview struct {
+	Text      string        // as .explain prints it, but without the changes if there are any
+	Fields    []FieldChange // none has stayed equal
+	Remaining int           // the number of changes that Fields lacks
+}
+
+// DryRunPreview decodes the response to a dry run.
+func DryRunPreview(r command.Result) (Preview, error) {
+	x, err := explained(r)
+	if err != nil {
+		return Preview{}, err
+	}
+	var fields []FieldChange
+	for _, c := range x.Changes {
+		fields = append(fields, c.byField.fields...)
+	}
+	fields = fields[:min(len(fields), previewFieldsMax)]
+	if len(fields) > 0 {
+		x.sections = slices.DeleteFunc(x.sections, func(s section) bool { return s.label == changesLabel })
+	}
+	return Preview{Text: x.text(), Fields: fields, Remaining: x.differences() - len(fields)}, nil
 }

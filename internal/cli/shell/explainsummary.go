@@ -43,8 +43,8 @@ func (x *explanation) summary() string {
 	var lines []string
 	for _, part := range x.sections {
 		total := len(part.lines)
-		if part.label == changesLabel && len(x.Changes) > 0 {
-			total = len(x.Changes) + int(x.LeftOut)
+		if part.label == changesLabel && total > examplesMax {
+			total = x.differences()
 		}
 		lines = append(lines, part.format(part.lines[:min(len(part.lines), examplesMax)])...)
 		if total <= examplesMax {
@@ -64,11 +64,14 @@ func (x *explanation) changeCounts() []string {
 	var fields []string
 	counts := map[string]*changeCount{}
 	for _, c := range x.Changes {
+		if c.byField.total() == 0 {
+			continue
+		}
 		if counts[c.field] == nil {
 			counts[c.field] = new(changeCount)
 			fields = append(fields, c.field)
 		}
-		counts[c.field].add(c.ChangedPlace)
+		counts[c.field].add(c.byField.count)
 	}
 	var lines []string
 	for _, field := range fields[:min(len(fields), examplesMax)] {
@@ -77,9 +80,7 @@ func (x *explanation) changeCounts() []string {
 	if len(fields) > examplesMax {
 		var others changeCount
 		for _, field := range fields[examplesMax:] {
-			others.added += counts[field].added
-			others.changed += counts[field].changed
-			others.removed += counts[field].removed
+			others.add(*counts[field])
 		}
 		lines = append(lines, tty.Count(len(fields)-examplesMax, "other field")+": "+others.String())
 	}
@@ -91,15 +92,10 @@ func (x *explanation) changeCounts() []string {
 
 type changeCount struct{ added, changed, removed int }
 
-func (n *changeCount) add(c ChangedPlace) {
-	switch {
-	case c.before == "nil":
-		n.added++
-	case c.after == "nil":
-		n.removed++
-	default:
-		n.changed++
-	}
+func (n *changeCount) add(more changeCount) {
+	n.added += more.added
+	n.changed += more.changed
+	n.removed += more.removed
 }
 
 func (n *changeCount) String() string {
