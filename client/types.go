@@ -366,6 +366,8 @@ type Alarm = wire.Alarm
 //		Objects []ObjectUsage // the largest objects, in descending order of size
 //		// FailedTimerBytes is the size of the failed timers, which Bytes does not include.
 //		FailedTimerBytes int64
+//		// Packed reports that the small tables are packed, because the state would not fit otherwise.
+//		Packed bool
 //	}
 //
 //	type ObjectUsage struct {

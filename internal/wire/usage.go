@@ -12,6 +12,8 @@ type Usage struct {
 	Objects []ObjectUsage `msgpack:"objects" json:"objects"`                 // the largest objects, in descending order of size
 	// FailedTimerBytes is the size of the failed timers, which Bytes does not include.
 	FailedTimerBytes int64 `msgpack:"failed_timer_bytes,omitempty" json:"failed_timer_bytes,omitempty"`
+	// Packed reports that the small tables are packed, because the state would not fit otherwise.
+	Packed bool `msgpack:"packed,omitempty" json:"packed,omitempty"`
 }
 
 // ObjectUsage is the size of one object's state.

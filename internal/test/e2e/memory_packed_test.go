@@ -92,6 +92,7 @@ func runPackedPhase(t *testing.T) {
 	if lines, complaint := s.exportDuringUpdates(100_000); lines == s.rows || !strings.Contains(complaint, "then 'syncsh restore' on a spare node") {
 		t.Errorf("at a full quota, the export has %d of %d rows: %s", lines, s.rows, complaint)
 	}
+	s.raiseCallBytes()
 	backup := filepath.Join(s.dir, "full.snap")
 	s.whileUpdating(func() {
 		s.syncsh("snapshot")
@@ -123,6 +124,22 @@ func (s *packedStress) fillTo(percent int64) {
 		}
 		s.rows += batch
 	}
+}
+
+// raiseCallBytes follows the advice of the record limit as far as the setting goes. The node must survive the largest calls.
+func (s *packedStress) raiseCallBytes() {
+	refuse := func(statement, advice string) {
+		out, _ := s.command("exec", "for key, row in pairs(accounts.rows) do "+statement+" end").CombinedOutput()
+		if !strings.Contains(string(out), advice) {
+			s.t.Fatalf("%q for each row: got %s, want the advice to %s", statement, out, advice)
+		}
+	}
+	refuse("row.cents = 0", "raise the setting call_bytes")
+	s.syncsh("settings", "call_bytes", fmt.Sprint(1<<30))
+	for _, statement := range []string{"row.cents = 0", "accounts.rows[key] = nil", "local _ = row.cents"} {
+		refuse(statement, "give the voters more memory")
+	}
+	s.syncsh("settings", "call_bytes", fmt.Sprint(packedMemoryCap/16))
 }
 
 // credit updates a thousand scattered records.

@@ -59,7 +59,7 @@ function B.query:count() return #self.rows end`,
 	}
 	defer res.Body.Close()
 	metrics, _ := io.ReadAll(res.Body)
-	for _, want := range []string{fmt.Sprint(`syncsh_object_bytes{object="big"} `, wantStateBytes), fmt.Sprint("syncsh_state_quota_bytes ", quota), "syncsh_state_bytes 8354"} {
+	for _, want := range []string{fmt.Sprint(`syncsh_object_bytes{object="big"} `, wantStateBytes), fmt.Sprint("syncsh_state_quota_bytes ", quota), "syncsh_state_bytes 8354", "syncsh_state_packed 0"} {
 		if !strings.Contains(string(metrics), want) {
 			t.Errorf("no %q in the metrics", want)
 		}
