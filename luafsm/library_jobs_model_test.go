@@ -14,7 +14,10 @@ import (
 // The limits of the queue in TestJobsModel.
 const modelCapacity, modelTries, modelDead = 6, 3, 2
 
-var modelKeys = []string{"a", "b", "c"}
+var (
+	modelKeys   = []string{"a", "b", "c"}
+	modelStates = []string{"ready", "reserved", "delayed", "dead"}
+)
 
 // modelJob is a job in any state.
 type modelJob struct {
@@ -24,6 +27,13 @@ type modelJob struct {
 	place                      int    // its turn if it is ready, and its receipt if it is reserved
 	due                        int64  // the end of its reservation or delay
 	follows                    bool   // it is delayed until the other job of its key has ended
+	failure                    modelFailure
+}
+
+// modelFailure says why and when a job's last try failed.
+type modelFailure struct {
+	text string
+	at   int64
 }
 
 // jobsModel implements the reference's rules for queue and pqueue with one unordered list.
@@ -31,11 +41,12 @@ type jobsModel struct {
 	jobs                []*modelJob
 	now                 int64
 	lastID, lastReceipt int
+	paused              bool
 	reached             map[string]bool // the rare situations that the calls have come across
 }
 
 // in returns the jobs in a state, in the order in which the queue lists them. Delayed jobs are
-// ordered by id, since the position of a follower is not specified.
+// ordered by id, since the position of a successor is not specified.
 func (m *jobsModel) in(state string) []*modelJob {
 	jobs := slices.DeleteFunc(slices.Clone(m.jobs), func(j *modelJob) bool { return j.state != state })
 	slices.SortFunc(jobs, func(a, b *modelJob) int {
@@ -79,13 +90,13 @@ func (m *jobsModel) wait(j *modelJob) {
 	}
 }
 
-// ended lets the follower of a job take over its key.
+// ended lets the successor of a job take over its key.
 func (m *jobsModel) ended(j *modelJob) {
-	if follower := m.withKey(j.key, true); follower != nil {
-		m.reached["a follower takes over"] = true
-		m.reached["a dead letter has a follower"] = m.reached["a dead letter has a follower"] || j.state == "dead"
-		follower.follows = false
-		m.wait(follower)
+	if successor := m.withKey(j.key, true); successor != nil {
+		m.reached["a successor takes over"] = true
+		m.reached["a dead letter has a successor"] = m.reached["a dead letter has a successor"] || j.state == "dead"
+		successor.follows = false
+		m.wait(successor)
 	}
 }
 
@@ -95,7 +106,12 @@ func (m *jobsModel) retry(j *modelJob) {
 		j.place = j.id
 		return
 	}
+	m.bury(j)
+}
+
+func (m *jobsModel) bury(j *modelJob) {
 	j.state = "dead"
+	j.failure.at = m.now
 	if dead := m.in("dead"); len(dead) > modelDead {
 		m.drop(dead[0])
 	}
@@ -121,6 +137,10 @@ func (m *jobsModel) runUntil(end int64) {
 		m.now = j.due
 		if j.state == "reserved" {
 			m.retry(j)
+			if j.state == "dead" && j.failure.text == "" {
+				m.reached["a last try expires"] = true
+				j.failure.text = "the reservation expired"
+			}
 		} else {
 			m.wait(j)
 		}
@@ -142,7 +162,7 @@ func (m *jobsModel) add(j *modelJob, replace bool) any {
 		if old == nil {
 			return nil
 		}
-		m.reached["a full queue takes a follower"] = true
+		m.reached["a full queue takes a successor"] = true
 	}
 	j.id = m.newID()
 	j.follows = old != nil
@@ -162,6 +182,7 @@ func (m *jobsModel) replace(old, j *modelJob) {
 	old.priority = j.priority
 	old.due = j.due
 	old.tries = 0
+	old.failure = modelFailure{}
 	if !stays {
 		m.wait(old)
 	}
@@ -172,9 +193,9 @@ func (m *jobsModel) cancel(key string) any {
 	if head == nil {
 		return nil
 	}
-	if follower := m.withKey(key, true); follower != nil {
-		m.reached["a follower is cancelled"] = true
-		m.drop(follower)
+	if successor := m.withKey(key, true); successor != nil {
+		m.reached["a successor is cancelled"] = true
+		m.drop(successor)
 	}
 	m.drop(head)
 	return head.id
@@ -182,17 +203,18 @@ func (m *jobsModel) cancel(key string) any {
 
 func (m *jobsModel) reserve(seconds int) any {
 	ready := m.in("ready")
-	if len(ready) == 0 {
+	if len(ready) == 0 || m.paused {
 		return nil
 	}
 	ready[0].tries++
+	ready[0].failure = modelFailure{}
 	m.handOut(ready[0], seconds)
 	return ready[0].id
 }
 
 func (m *jobsModel) get() any {
 	ready := m.in("ready")
-	if len(ready) == 0 {
+	if len(ready) == 0 || m.paused {
 		return nil
 	}
 	m.drop(ready[0])
@@ -222,6 +244,7 @@ func (m *jobsModel) revive(j *modelJob) any {
 	}
 	j.id = m.newID()
 	j.tries = 0
+	j.failure = modelFailure{}
 	j.state = "ready"
 	j.place = j.id
 	return j.id
@@ -231,9 +254,9 @@ func (m *jobsModel) revive(j *modelJob) any {
 // its expected value.
 func (m *jobsModel) randomCall(random *rand.Rand, priorities bool) (call string, want any) {
 	key := modelKeys[random.IntN(len(modelKeys))]
-	seconds := []int{1, 2, 5, 90}[random.IntN(4)] // a follower is checked after a minute
+	seconds := []int{1, 2, 5, 90}[random.IntN(4)] // a successor is checked after a minute
 	reserved, dead := m.in("reserved"), m.in("dead")
-	switch choice := random.IntN(20); {
+	switch choice := random.IntN(26); {
 	case choice < 6:
 		return m.randomAdd(random, key, seconds, priorities)
 	case choice == 6:
@@ -245,6 +268,8 @@ func (m *jobsModel) randomCall(random *rand.Rand, priorities bool) (call string,
 		return "q:get()", m.get()
 	case choice == 9 && len(dead) > 0:
 		return fmt.Sprintf("q:revive(%d)", dead[0].id), m.revive(dead[0])
+	case choice >= 23:
+		return m.randomOperatorCall(random)
 	case choice >= 15 && len(reserved) > 0:
 		return m.randomOutcome(random, reserved[random.IntN(len(reserved))], seconds), true
 	}
@@ -277,10 +302,10 @@ func (m *jobsModel) randomAdd(random *rand.Rand, key string, seconds int, priori
 	return fmt.Sprintf("q:add(%d, {%s})", j.value, strings.Join(options, ", ")), m.add(j, replace)
 }
 
-// randomOutcome ends the reservation of a job, and returns the Lua call that does the same.
+// randomOutcome ends the reservation of a job or explains its failure, and returns the Lua call that does the same.
 func (m *jobsModel) randomOutcome(random *rand.Rand, j *modelJob, seconds int) (call string) {
 	receipt := j.place
-	switch random.IntN(5) {
+	switch random.IntN(10) {
 	case 0:
 		m.drop(j)
 		m.ended(j)
@@ -290,6 +315,21 @@ func (m *jobsModel) randomOutcome(random *rand.Rand, j *modelJob, seconds int) (
 		j.state = "ready"
 		j.place = j.id
 		return fmt.Sprintf("q:release(%d)", receipt)
+	case 2:
+		m.bury(j)
+		return fmt.Sprintf("q:give_up(%d)", receipt)
+	case 3, 4:
+		if m.withKey(j.key, true) != nil {
+			m.reached["a snoozed job has a successor"] = true
+		}
+		delay := min(random.IntN(4), 1) * seconds
+		j.tries--
+		j.due = m.now + 1000*int64(delay)
+		m.wait(j)
+		return fmt.Sprintf("q:snooze(%d, %d)", receipt, delay)
+	case 5, 6:
+		j.failure = modelFailure{fmt.Sprint("error ", random.IntN(1000)), m.now}
+		return fmt.Sprintf("q:explain(%d, %q)", receipt, j.failure.text)
 	}
 	delay := random.IntN(2) * seconds
 	m.fail(j, delay)
@@ -300,6 +340,7 @@ func (m *jobsModel) randomOutcome(random *rand.Rand, j *modelJob, seconds int) (
 const describeQueue = `local out = {}
 local function describe(state, jobs)
   for _, job in ipairs(jobs) do
+    assert(not (job.noted or job.died or job.lapsed or job.error or job.failed_at), "only details may show an error")
     local due = job.due and math.floor(job.due * 1000 + 0.5) or 0
     out[#out + 1] = string.format("%s %d %d %d %d '%s' %d", state, job.id, job.value, job.tries, job.priority or 0, job.key or "", due)
   end
@@ -313,9 +354,16 @@ describe("dead", q:dead_letters())
 for _, key in ipairs({"a", "b", "c"}) do
   local job = q:find(key)
   describe("head", {job})
-  describe("follower", {job and job.next})
+  describe("successor", {job and job.next})
 end
-return table.concat(out, "\n"), q:full(), q:delayed(), q:qsize()`
+for _, state in ipairs({"ready", "reserved", "delayed", "dead"}) do
+  local jobs = q:details(state)
+  if state == "delayed" then table.sort(jobs, function(a, b) return a.id < b.id end) end
+  for _, job in ipairs(jobs) do
+    out[#out + 1] = string.format("%s %d '%s' %d", job.state, job.id, job.error or "", math.floor((job.failed_at or 0) * 1000 + 0.5))
+  end
+end
+return table.concat(out, "\n"), q:is_paused(), q:full(), q:delayed(), q:qsize()`
 
 func (m *jobsModel) describe() string {
 	var out []string
@@ -329,19 +377,24 @@ func (m *jobsModel) describe() string {
 		}
 		out = append(out, fmt.Sprintf("%s %d %d %d %d '%s' %d", label, j.id, j.value, j.tries, j.priority, j.key, due))
 	}
-	for _, state := range []string{"ready", "reserved", "delayed", "dead"} {
+	for _, state := range modelStates {
 		for _, j := range m.in(state) {
 			describe(state, j)
 		}
 	}
 	for _, key := range modelKeys {
 		describe("head", m.withKey(key, false))
-		describe("follower", m.withKey(key, true))
+		describe("successor", m.withKey(key, true))
 	}
-	return fmt.Sprint(strings.Join(out, "\n"), " ", m.full(), len(m.in("delayed")), len(m.in("ready")), len(m.in("reserved")), len(m.in("dead")))
+	for _, state := range modelStates {
+		for _, j := range m.in(state) {
+			out = append(out, fmt.Sprintf("%s %d '%s' %d", state, j.id, j.failure.text, j.failure.at))
+		}
+	}
+	return fmt.Sprint(strings.Join(out, "\n"), " ", m.paused, m.full(), len(m.in("delayed")), len(m.in("ready")), len(m.in("reserved")), len(m.in("dead")))
 }
 
-// Random calls with keys, delays, retries and cancels give the model's results. After each, the queue's
+// Random calls with keys, delays, retries, errors, pauses and removals give the model's results. After each, the queue's
 // methods show the model's jobs, and the delayed ones share a timer.
 func TestJobsModel(t *testing.T) {
 	effort.Long(t)
@@ -351,8 +404,10 @@ func TestJobsModel(t *testing.T) {
 		t.Run(fmt.Sprint(object, " seed ", seed), func(t *testing.T) { compareWithJobsModel(t, object, seed, reached) })
 	}
 	for _, situation := range []string{
-		"a follower takes over", "a dead letter has a follower", "a full queue takes a follower",
-		"a retry is replaced", "a follower is cancelled", "a dead letter's key is in use",
+		"a successor takes over", "a dead letter has a successor", "a full queue takes a successor",
+		"a retry is replaced", "a successor is cancelled", "a dead letter's key is in use",
+		"a last try expires", "a snoozed job has a successor", "a successor is removed",
+		"a delayed job is purged with its successor", "revive_all returns a cursor",
 	} {
 		if !reached[situation] && !t.Failed() {
 			t.Errorf("no seed has reached the situation that %s", situation)
@@ -372,7 +427,7 @@ func compareWithJobsModel(t *testing.T, object string, seed uint64, reached map[
 		m.runUntil(r.clock)
 		call, want := m.randomCall(random, object == "pqueue")
 		calls = append(calls, fmt.Sprintf("%d: %s", r.clock, call))
-		r.expect("the result", r.exec(fmt.Sprintf("local q = %s return (%s)", object, call)), strings.Trim(fmt.Sprint(want), "<>"))
+		r.expect("the result", r.exec(fmt.Sprintf("local q = %s return %s", object, call)), strings.Trim(fmt.Sprint(want), "<>"))
 		r.expect("the jobs", r.read(), m.describe())
 		r.expect("the timers", fmt.Sprint(r.timers()), fmt.Sprint(len(m.in("reserved"))+min(len(m.in("delayed")), 1)))
 		if t.Failed() {
@@ -382,6 +437,7 @@ func compareWithJobsModel(t *testing.T, object string, seed uint64, reached map[
 			r.m = restored(t, r.m)
 		}
 	}
+	r.mustExec(object + ":resume()")
 	for range modelTries {
 		r.runFor(100_000)
 		r.mustExec(fmt.Sprintf("while %s:get() do end", object))

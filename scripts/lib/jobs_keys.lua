@@ -1,13 +1,13 @@
--- Finds a queue's jobs by their keys. A key has one job, its head, and at most one follower, which waits
+-- Finds a queue's jobs by their keys. A key has one job, its head, and at most one successor, which waits
 -- as a delayed job until the head has ended. The first key adds these fields:
 --
 -- self.heads      key -> the place of its head in self.ready, self.taken or self.later
--- self.followers  key -> the place of its follower in self.later
+-- self.followers  key -> the place of its successor in self.later
 --
 -- A stored job has its key in job.unique, because job.key is that of reserve_once.
 --
 -- After a rollback, an earlier script moves jobs without updating self.heads. So an entry counts only if
--- its job is there, a follower may have no head, and a job may have a key whose head is another.
+-- its job is there, a successor may have no head, and a job may have a key whose head is another.
 local keys = {}
 
 local function job_at(jobs, place, key)
@@ -47,7 +47,7 @@ end
 ---@return table? job
 ---@return string? state
 ---@return string? place
-function keys.follower(self, key)
+function keys.successor(self, key)
   local place = self.followers and self.followers[key]
   if not place then
     return nil
@@ -55,7 +55,7 @@ function keys.follower(self, key)
   return self.later[place], "delayed", place
 end
 
--- Returns the follower or, if there is none, the head. It finds nothing for the key nil.
+-- Returns the successor or, if there is none, the head. It finds nothing for the key nil.
 ---@param self table
 ---@param key string?
 ---@return table? job
@@ -64,8 +64,8 @@ end
 function keys.latest(self, key)
   if not key then
     return nil
-  elseif keys.follower(self, key) then
-    return keys.follower(self, key)
+  elseif keys.successor(self, key) then
+    return keys.successor(self, key)
   end
   return keys.head(self, key)
 end
