@@ -11,7 +11,14 @@ import (
 // The Python client must keep its guarantees while its process forks, raises exceptions from signal
 // handlers and closes event loops. Application servers such as gunicorn do those things. This test
 // simulates them, whereas TestAppServers runs the real servers.
-func TestPythonInAHostileProcess(t *testing.T) {
+func TestPythonInAHostileProcess(t *testing.T) { runPythonChecks(t, "hosted.py") }
+
+// A signal handler can raise anywhere, even in a finally clause. That must cost no later call, and
+// leave no lease that is renewed forever.
+func TestPythonInterruptedAtEveryPoint(t *testing.T) { runPythonChecks(t, "interrupted.py") }
+
+// runPythonChecks runs a program against one node. It prints a line for each check, and then "done".
+func runPythonChecks(t *testing.T, program string) {
 	if _, err := exec.LookPath("python3"); err != nil {
 		t.Skip("needs python3")
 	}
@@ -21,8 +28,8 @@ func TestPythonInAHostileProcess(t *testing.T) {
 	c.syncsh("deploy", "counter", "kv", "lock", "queue", "-c", c.connect())
 	dir := t.TempDir()
 	c.syncsh("generate", "py", "-c", c.connect(), "-o", filepath.Join(dir, "syncsh.py"))
-	copyFile(t, "testdata/clients/hosted.py", filepath.Join(dir, "hosted.py"))
-	p := c.startProgram(dir, []string{"python3", "hosted.py"}, "SYNCSH_CONNECT="+c.connect(), fmt.Sprint("NODE_PID=", c.nodes[0].Pid()))
+	copyFile(t, "testdata/clients/"+program, filepath.Join(dir, program))
+	p := c.startProgram(dir, []string{"python3", program}, "SYNCSH_CONNECT="+c.connect(), fmt.Sprint("NODE_PID=", c.nodes[0].Pid()))
 	// Each check prints a line, so that it has the timeout of readLine to itself.
 	for line := p.readLine(); line != "done"; line = p.readLine() {
 		if strings.HasSuffix(line, " passed") {
