@@ -88,7 +88,7 @@ func TestGrowingLoadKeepsFailedTimers(t *testing.T) {
 
 	r.mustExec("billing.rows = {}")
 	r.failMegabytes("noisy", 4)
-	if total, limit := r.m.used()+r.m.failedSize(), r.m.limits.borrowingLimit(); total > limit {
+	if total, limit := r.m.used()+r.m.failedSize(), r.m.limits.quota.BorrowingLimit(); total > limit {
 		t.Errorf("data and failed timers take %d bytes, want at most %d", total, limit)
 	}
 }
@@ -106,7 +106,7 @@ func TestLoadReportsEviction(t *testing.T) {
 		}
 		warned := strings.Contains(r.mustApply(e.begin()), "evict up to")
 		r.stage(e)
-		if total := r.m.usedByData() + r.m.stagedGrowth() + r.m.failedSize(); total > r.m.limits.capacity() {
+		if total := r.m.usedByData() + r.m.stagedGrowth() + r.m.failedSize(); total > r.m.limits.quota.Capacity() {
 			t.Errorf("the state takes %d bytes during the load", total)
 		}
 		r.mustApply(e.commit())

@@ -42,7 +42,7 @@ func (m *Machine) Rebase(skip uint64) error {
 	empty(m.store.Section(sectionOwned))
 	empty(m.store.Section(sectionOwners))
 	m.commit()
-	m.holdQuota(false) // the new cluster has other voters
+	m.capState(false) // the new cluster has other voters
 	m.discardLoad()
 	return nil
 }

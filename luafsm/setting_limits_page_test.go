@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/syncsh/syncsh/internal/lua/luacode"
+	"github.com/syncsh/syncsh/internal/quota"
 )
 
 // The tables of settings and fixed limits in docs/LIMITS.md agree with the code. "make docs" also
@@ -42,7 +43,7 @@ func withRows(t *testing.T, page, title string, rows []string) string {
 
 func settingRows() []string {
 	const row = "| `%s` | %d | %d | %d | %s |\n"
-	rows := []string{fmt.Sprintf(row, settingQuota, 0, 0, int64(quotaMax), "the quota for all objects and timers")}
+	rows := []string{fmt.Sprintf(row, settingQuota, 0, 0, int64(quota.Max), "the quota for all objects and timers")}
 	for _, s := range settings {
 		rows = append(rows, fmt.Sprintf(row, s.name, s.def, s.min, s.max, s.meaning))
 	}

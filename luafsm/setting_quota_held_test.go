@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/quota"
 )
 
 // While a voter is low on memory, the overdraft counts from the size at which the state is held,
@@ -18,7 +19,7 @@ func TestOverdraftCountsFromHeldSize(t *testing.T) {
 	for reserved < jobs && r.call("queue", "reserve_once", fmt.Sprintf("%0256d", reserved)).Code == command.CodeOK {
 		reserved++
 	}
-	if over := -r.m.room(); over < overdraftBytes/2 || over > overdraftBytes {
-		t.Errorf("%d reservations exceed the held size by %d bytes; want nearly %d", reserved, over, overdraftBytes)
+	if over := -r.m.room(); over < quota.Overdraft/2 || over > quota.Overdraft {
+		t.Errorf("%d reservations exceed the held size by %d bytes; want nearly %d", reserved, over, quota.Overdraft)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/quota"
 	"github.com/syncsh/syncsh/internal/test/effort"
 )
 
@@ -17,7 +18,7 @@ func newQueueRig(t *testing.T, version int, queue string, jobs int) *rig {
 function H.replicated:put_later(n) for k = 1, n do after(1, "put", k, 5000) end end
 function H.replicated:wrap() self.old = {self.rows} self.rows = {} end
 function H.replicated:replace() self.rows = {} after(1, "sweep", 1) end`)
-	r.set(command.DerivedQuota, shareBaseMin)
+	r.set(command.DerivedQuota, quota.ShareBaseMin)
 	for range jobs {
 		r.call(queue, "put", true)
 	}
@@ -44,7 +45,7 @@ func TestQueuesDrainWithoutRoom(t *testing.T) {
 		"full": func(r *rig) { r.set("state_bytes", float64(r.m.Usage().Bytes)) },
 		"held": func(r *rig) { r.set(command.HeldQuota, 1) },
 		"far over": func(r *rig) {
-			r.call("hoard", "put", "large", 2*overdraftBytes)
+			r.call("hoard", "put", "large", 2*quota.Overdraft)
 			r.set("state_bytes", 1)
 		},
 		"exceeded by parked timers": func(r *rig) {
@@ -53,7 +54,7 @@ func TestQueuesDrainWithoutRoom(t *testing.T) {
 			}
 			r.set("state_bytes", float64(r.m.Usage().Bytes))
 			r.fireAll()
-			if over := -r.m.room(); over < overdraftBytes {
+			if over := -r.m.room(); over < quota.Overdraft {
 				r.t.Fatalf("the timers exceed the quota by only %d bytes", over)
 			}
 		},
@@ -103,8 +104,8 @@ func TestOverdraftIsBoundedAndOnlyForReservations(t *testing.T) {
 	for reserved < jobs && !overQuota(r.call("queue", "reserve_once", fmt.Sprintf("%032d", reserved))) {
 		reserved++
 	}
-	if over := -r.m.room(); reserved < 200 || over > overdraftBytes {
-		t.Errorf("%d reservations exceed the quota by %d bytes; want at least 200, within %d bytes", reserved, over, overdraftBytes)
+	if over := -r.m.room(); reserved < 200 || over > quota.Overdraft {
+		t.Errorf("%d reservations exceed the quota by %d bytes; want at least 200, within %d bytes", reserved, over, quota.Overdraft)
 	}
 }
 
@@ -135,7 +136,7 @@ func TestOverdraftBeginsWithUpgrade(t *testing.T) {
 		t.Errorf("under version 6: got %s, want an error about the quota", show(res))
 	}
 	r.set("state_bytes", 0)
-	r.call("hoard", "put", "large", 2*overdraftBytes)
+	r.call("hoard", "put", "large", 2*quota.Overdraft)
 	r.set("state_bytes", 1)
 	r.apply(command.AppendUpgrade(nil, 7))
 	r.expect("ack", show(r.call("queue", "ack", r.reserve("queue", "key"))), "true")
@@ -156,15 +157,15 @@ func TestLoadCannotOverdraw(t *testing.T) {
 func TestOverdraftReturnsToLoweredQuota(t *testing.T) {
 	const jobs = 600
 	r := newQueueRig(t, MachineVersion, "queue", jobs)
-	quota := r.m.Usage().Bytes
-	r.call("hoard", "put", "large", 2*overdraftBytes)
-	r.set("state_bytes", float64(quota))
+	limit := r.m.Usage().Bytes
+	r.call("hoard", "put", "large", 2*quota.Overdraft)
+	r.set("state_bytes", float64(limit))
 	r.m = restored(t, r.m)
 	r.call("hoard", "delete", "large")
 	for i := range jobs {
 		r.call("queue", "reserve_once", fmt.Sprintf("%032d", i))
 	}
-	if over := -r.m.room(); over <= 0 || over > overdraftBytes {
-		t.Errorf("reservations exceed the quota by %d bytes, want 1 to %d", over, overdraftBytes)
+	if over := -r.m.room(); over <= 0 || over > quota.Overdraft {
+		t.Errorf("reservations exceed the quota by %d bytes, want 1 to %d", over, quota.Overdraft)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/quota"
 	"github.com/syncsh/syncsh/internal/test/effort"
 )
 
@@ -171,7 +172,7 @@ func TestExcusedGrowthIsBoundedAndLeavesTheOverdraft(t *testing.T) {
 	}
 	for !overQuota(r.call("shelves", "all", "", 0)) && !t.Failed() {
 		r.expect("trading them for data", show(r.call("shelves", "all", false, discounts)), "")
-		if used := r.m.Usage().Bytes; used > base*5/3+overdraftBytes {
+		if used := r.m.Usage().Bytes; used > base*5/3+quota.Overdraft {
 			t.Errorf("the state has grown from %d to %d bytes", base, used)
 		}
 	}
@@ -181,12 +182,12 @@ func TestExcusedGrowthIsBoundedAndLeavesTheOverdraft(t *testing.T) {
 func TestExcusedGrowthStaysNearTheDefaultQuota(t *testing.T) {
 	effort.Long(t)
 	const rows, discounts = 700, 700 * 20 * 20
-	const quota = 8 << 20
+	const limit = 8 << 20
 	for _, held := range []float64{0, 1} {
 		r := newRigV1(t)
 		r.apply(command.AppendUpgrade(nil, 9))
 		r.mustDeploy("shelves.lua", shelvesScript)
-		r.set(command.DerivedQuota, quota)
+		r.set(command.DerivedQuota, limit)
 		for range rows / 100 {
 			r.expect("add", show(r.call("shelves", "add", 100, 20)), "")
 		}
@@ -197,8 +198,8 @@ func TestExcusedGrowthStaysNearTheDefaultQuota(t *testing.T) {
 		for r.call("shelves", "all", "", 0).Code == command.CodeOK && !t.Failed() {
 			r.expect("trading discounts for data", show(r.call("shelves", "all", false, discounts)), "")
 		}
-		if used := r.m.Usage().Bytes; used <= quota || used > quota+quota/16+overdraftBytes {
-			t.Errorf("held = %v: the state has grown to %d bytes, with a quota of %d", held, used, quota)
+		if used := r.m.Usage().Bytes; used <= limit || used > limit+limit/16+quota.Overdraft {
+			t.Errorf("held = %v: the state has grown to %d bytes, with a quota of %d", held, used, limit)
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/quota"
 )
 
 const flood = `local F = object "flood"
@@ -24,7 +25,7 @@ function F.query:build(n) local t = {} for i = 1, n do t[i] = ("x"):rep(100000) 
 func smallRig(t *testing.T) *rig {
 	r := newRig(t)
 	r.mustDeploy("flood.lua", flood)
-	r.set(command.DerivedQuota, shareBaseMin)
+	r.set(command.DerivedQuota, quota.ShareBaseMin)
 	return r
 }
 
@@ -108,7 +109,7 @@ func TestCallLimitsFollowTheQuota(t *testing.T) {
 	}
 	r.set("message_bytes", 64<<20)
 	r.m = restored(t, r.m)
-	if m := r.m.Memory(); m.MessageBytes != 64<<20 || m.CallBytes != shareBaseMin/4 {
+	if m := r.m.Memory(); m.MessageBytes != 64<<20 || m.CallBytes != quota.ShareBaseMin/4 {
 		t.Errorf("message_bytes %d, call_bytes %d", m.MessageBytes, m.CallBytes)
 	}
 }
@@ -131,7 +132,7 @@ func TestUpgradeKeepsCallLimits(t *testing.T) {
 		}
 		r.apply(command.AppendUpgrade(nil, MachineVersion))
 		r.mustDeploy("flood.lua", flood)
-		r.set(command.DerivedQuota, shareBaseMin)
+		r.set(command.DerivedQuota, quota.ShareBaseMin)
 		r.m = restored(t, r.m)
 		// Return a 9 MiB string. This must fail on a new cluster, whose default limits are lower.
 		// It must succeed on an upgraded cluster, which keeps the limits that it had before the

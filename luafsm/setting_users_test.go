@@ -10,6 +10,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/access"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/quota"
 	"github.com/syncsh/syncsh/luafsm/state"
 	lua "github.com/yuin/gopher-lua"
 )
@@ -127,7 +128,7 @@ func TestUsersAreBounded(t *testing.T) {
 func TestUsersAreBoundedInBytes(t *testing.T) {
 	rights := slices.Repeat([]string{"read:" + strings.Repeat(strings.Repeat("o", 127)+",", 63) + "o"}, 16)
 	r := rigAt(t, 2)
-	r.set(command.DerivedQuota, shareBaseMin)
+	r.set(command.DerivedQuota, quota.ShareBaseMin)
 	add := func(name string, rights ...string) string { return show(r.apply(setUser(name, 1, rights...))[0]) }
 	// Version 2 of the state machine does not limit the memory that users take. Add enough users to
 	// exceed the limit that will apply after the upgrade.

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/quota"
 	"github.com/syncsh/syncsh/internal/test/effort"
 )
 
@@ -21,7 +22,7 @@ func billingRig(t *testing.T, version int) *rig {
 	r := rigAt(t, version)
 	r.mustDeploy("billing.lua", billingScript)
 	r.mustApply(command.AppendCreate(nil, 0, 0, "noisy", "billing"))
-	r.set(command.DerivedQuota, shareBaseMin)
+	r.set(command.DerivedQuota, quota.ShareBaseMin)
 	r.set(settingQuota, 4e6)
 	return r
 }
@@ -93,7 +94,7 @@ func TestRoutineFailuresEvictTheirOwn(t *testing.T) {
 	r.fail("noisy", 6000)
 	r.clock += 60_000
 	r.fail("noisy", 1000)
-	limit := r.m.limits.borrowingLimit()
+	limit := r.m.limits.quota.BorrowingLimit()
 	if total := r.m.used() + r.m.failedSize(); total > limit || total < limit-2000 || r.timerList().Evicted == 0 {
 		t.Fatalf("%s take %d bytes, expected just under %d", r.timerCounts(), total, limit)
 	}

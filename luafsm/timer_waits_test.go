@@ -9,6 +9,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/quota"
 	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/luafsm/state"
 )
@@ -198,11 +199,11 @@ func TestWaitingTimersAreBounded(t *testing.T) {
 function G.replicated:many() for _ = 1, 1000 do after(1, "job") end end`)
 	r.cmd(command.AppendSetting(nil, 0, 0, "state_bytes", 1<<30))
 	const bytesPerTimer = 300 // postponing a timer adds at least this many bytes
-	for range shareBaseMin/32/bytesPerTimer/1000 + 2 {
+	for range quota.ShareBaseMin/32/bytesPerTimer/1000 + 2 {
 		r.call("g", "many")
 	}
 	r.fillQuota()
-	r.m.limits.derivedQuota = 1
+	r.m.limits.quota.Derived = 1
 	r.fireAll()
 	if over, limit := -r.m.room(), int64(r.m.limits.failedBytes())+2000; over > limit || r.m.store.Section(sectionFailed).Count(nil) == 0 {
 		t.Errorf("the state is %d bytes over its quota, at most %d; %s", over, limit, r.timerCounts())

@@ -17,7 +17,7 @@ type cell struct {
 	// n is key.n. If text is not nil, the key is known to be a string, so the bits that
 	// would say so hold its textLen instead.
 	n    uint64
-	text unsafe.Pointer // see packText
+	text unsafe.Pointer // see splitText
 	val  word
 }
 
@@ -25,7 +25,7 @@ type cell struct {
 const keyPrefixBits = 48
 
 func cellOf(k key, w word) cell {
-	text, length := packText(k.s)
+	text, length := splitText(k.s)
 	if text != nil {
 		k.n = uint64(length)<<keyPrefixBits | k.n&(1<<keyPrefixBits-1)
 	}
@@ -36,7 +36,7 @@ func (c *cell) key() key {
 	if c.text == nil {
 		return key{n: c.n}
 	}
-	return key{keyStrMin | c.n&(1<<keyPrefixBits-1), unpackText(c.text, textLen(c.n>>keyPrefixBits))}
+	return key{keyStrMin | c.n&(1<<keyPrefixBits-1), joinText(c.text, textLen(c.n>>keyPrefixBits))}
 }
 
 // isShortText reports whether the key is a string of the given length, which must be less than

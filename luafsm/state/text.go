@@ -12,8 +12,8 @@ type textLen uint8
 // longText means that the pointer refers to a Go string.
 const longText textLen = 255
 
-// packText splits s into the parts that unpackText joins. The pointer is nil if s is empty.
-func packText(s string) (unsafe.Pointer, textLen) {
+// splitText splits s into the parts that joinText joins. The pointer is nil if s is empty.
+func splitText(s string) (unsafe.Pointer, textLen) {
 	switch {
 	case s == "":
 		return nil, 0
@@ -23,7 +23,7 @@ func packText(s string) (unsafe.Pointer, textLen) {
 	return unsafe.Pointer(new(s)), longText
 }
 
-func unpackText(p unsafe.Pointer, n textLen) string {
+func joinText(p unsafe.Pointer, n textLen) string {
 	if n == longText {
 		return *(*string)(p)
 	}
