@@ -81,3 +81,27 @@ function B.query:count() return #self.rows end`,
 	c.syncsh("call", "big", "add", "-c", p.addr)
 	c.await("the end of the alarm", func() bool { return c.status().Healthy })
 }
+
+// A quota below the default packs the state, which status and the metrics show.
+func TestPackingIsVisible(t *testing.T) {
+	c := newCluster(t, 1)
+	p := c.nodes[0]
+	p.start(t)
+	c.awaitHealthy(1)
+	c.await("the default quota", func() bool { return c.status().State.Quota > 0 })
+	c.syncsh("deploy", "list", "-c", p.addr)
+	c.syncsh("exec", "for i = 1, 10000 do list:append({id = i}) end", "-c", p.addr)
+	c.syncsh("settings", "state_bytes", "1000000", "-c", p.addr)
+	c.await("packing", func() bool { return c.status().State.Packed })
+	if status := c.syncsh("status", "-c", p.addr); !strings.Contains(status, "%), packed") {
+		t.Errorf("the status doesn't show that the state is packed:\n%s", status)
+	}
+	res, err := http.Get("http://" + p.addr + "/metrics")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer res.Body.Close()
+	if metrics, _ := io.ReadAll(res.Body); !strings.Contains(string(metrics), "\nsyncsh_state_packed 1\n") {
+		t.Errorf("the metrics don't show that the state is packed:\n%s", metrics)
+	}
+}
