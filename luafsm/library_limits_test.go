@@ -122,7 +122,7 @@ func TestLedgerKeepsKeysByAge(t *testing.T) {
 
 // A leaderboard with 50,000 players must still be cheap to use. Updating a score must stay under a
 // fixed number of steps, and cost at most half as much again as with 1,000 players. Looking up the
-// last player's rank must visit only a few small nodes.
+// last player's rank must not visit the others.
 func TestLeaderboardCosts(t *testing.T) {
 	effort.Integration(t) // seconds of work on one goroutine
 	r := newRig(t)
@@ -132,7 +132,7 @@ func TestLeaderboardCosts(t *testing.T) {
 	r.mustDeploy("asks.lua", `local A = object "asks" function A.replicated:rank(p) return leaderboard:rank(p) end`)
 	const few, players = 1000, 50_000
 	// The function medianUpdate fills the leaderboard, updates 100 scores, and returns the median
-	// cost in steps. The mean would depend on how many updates happen to split a node.
+	// cost in steps.
 	medianUpdate := func(size int) int {
 		r.callMany(size, "leaderboard", "set", func(i int) []any { return []any{fmt.Sprint("p", i), i * 7919 % players} })
 		var costs []int
