@@ -53,10 +53,11 @@ func (s *Session) help(l *lua.LState, name string) error {
 		return err
 	}
 	text, err := s.helpFor(s.Description(), name, s.conf.Pretty.Columns())
-	if err == nil {
-		s.writeLine(text)
+	if err != nil {
+		return err
 	}
-	return err
+	s.writeLine(text)
+	return s.printIndexes(l, name)
 }
 
 // ObjectIn returns the object part of a name such as counter, counter.inc or counter:inc.

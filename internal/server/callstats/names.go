@@ -21,7 +21,7 @@ func Names(req *wire.Request) []byte {
 	case req.Op == wire.OpPropose && head.Command == command.Call, head.Query == command.Query:
 		r.Bytes()
 		r.Bytes()
-	case head.Query == command.Get, head.Query == command.Page:
+	case head.Query == command.Get, head.Query == command.Page, head.Query == command.Select:
 		r.Bytes()
 	default:
 		return nil
