@@ -52,3 +52,19 @@ test("values does not count from the end", function(t)
   t:fails("from must be", function() list:values(nil, -1) end)
   t:equal(list:values(nil, 0), {1, 2, 3})
 end)
+
+test("count and index compare tables by content", function(t)
+  list:extend({"a", {id = 1}, "a", {id = 2}, {id = 1}})
+  t:equal({list:count("a"), list:count({id = 1}), list:count("b")}, {2, 2, 0})
+  t:equal(list:index({id = 2}), 4)
+end)
+
+test("positions stay right after a pop from the front of a long list", function(t)
+  local values = {}
+  for i = 1, 1100 do values[i] = i end
+  list:reset(values)
+  t:equal({list:pop(1), list:pop(1)}, {1, 2})
+  t:equal({list:get(1), list:index(10), list:len()}, {3, 8, 1098})
+  list:insert(2, "new")
+  t:equal(list:values(3), {3, "new", 4})
+end)
