@@ -211,3 +211,32 @@ func TestWorkersWaitOutAPause(t *testing.T) {
 		}
 	}
 }
+
+// After explain was denied, a worker doesn't even describe its errors for a minute.
+func TestDeniedExplainIsSkippedForAMinute(t *testing.T) {
+	effort.Long(t)
+	for _, kind := range []string{"Consume", "run"} {
+		memnet.Run(t, kind, func(t *testing.T) {
+			nodes, admin := startQueueWithKey(t)
+			c := dialAs(t, nodes, admin, make(reports, 100), narrowLogin)
+			described := make(reports, 100)
+			if kind == "run" {
+				go runLua(t.Context(), c, `local problem = setmetatable({}, {__tostring = function() print("described") return "why" end})
+queue:run(function(_, job) job:explain(problem) job:fail() end)`, described, io.Discard)
+			} else {
+				options := client.ConsumeOptions{Describe: func(error) string {
+					described <- "described"
+					return "why"
+				}}
+				go c.Consume(t.Context(), "queue", options, func(context.Context, client.Job) error { return io.EOF })
+			}
+			for range 2 {
+				putJob(t, admin)
+				time.Sleep(70 * time.Second)
+				if got := described.drain(); len(got) != 1 {
+					t.Errorf("a job's five tries were described %d times, want 1", len(got))
+				}
+			}
+		})
+	}
+}
