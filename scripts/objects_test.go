@@ -43,17 +43,9 @@ func readPageIntro(t *testing.T) string {
 func TestPageIsFresh(t *testing.T) {
 	var b bytes.Buffer
 	b.WriteString(readPageIntro(t))
-	for _, o := range describeBuiltins(t).Objects {
-		fmt.Fprintf(&b, "\n## %s\n\n%s\n\n| method | kind | what it does |\n|---|---|---|\n", o.Name, paragraphs(signature.Text(o.Doc)))
-		for _, kind := range []command.MethodKind{command.Replicated, command.QueryOnly, command.Local} {
-			for _, m := range o.Methods {
-				if m.Kind == kind {
-					s := signature.Of(m)
-					cell := strings.NewReplacer("|", `\|`, "\n", " ").Replace
-					fmt.Fprintf(&b, "| `%s` | %s | %s |\n", cell(m.Name+s.String()), kind, cell(s.Doc))
-				}
-			}
-		}
+	d := describeBuiltins(t)
+	for _, o := range d.Objects {
+		writeSection(&b, o, d)
 	}
 	const page = "../docs/OBJECTS.md"
 	if *update {
@@ -68,6 +60,53 @@ func TestPageIsFresh(t *testing.T) {
 	if !bytes.Equal(got, b.Bytes()) {
 		t.Error("docs/OBJECTS.md is not what the scripts say: run make docs")
 	}
+}
+
+// models maps an object to another that has many of its methods. Only the latter's section describes those.
+var models = map[string]string{"pqueue": "queue", "semaphore": "rwlock"}
+
+// writeSection writes an object's part of docs/OBJECTS.md.
+func writeSection(b *bytes.Buffer, o command.Object, d command.Description) {
+	fmt.Fprintf(b, "\n## %s\n\n%s\n\n| method | what it does |\n|---|---|\n", o.Name, paragraphs(signature.Text(o.Doc)))
+	model, _ := d.Object(models[o.Name])
+	var shared, timers []string
+	for _, kind := range []command.MethodKind{command.Replicated, command.QueryOnly, command.Local} {
+		var rows []string
+		for _, m := range o.Methods {
+			if m.Kind != kind {
+				continue
+			}
+			head, text := cells(m)
+			inModel, _ := model.Method(m.Name)
+			modelHead, modelText := cells(inModel)
+			switch {
+			case strings.Contains(text, "Called by a timer."):
+				timers = append(timers, "`"+m.Name+"`")
+			case text != modelText:
+				rows = append(rows, fmt.Sprintf("| `%s` | %s |\n", head, text))
+			case strings.ReplaceAll(head, o.Name+".", model.Name+".") != modelHead:
+				rows = append(rows, fmt.Sprintf("| `%s` | As in `%s`. |\n", head, model.Name))
+			default:
+				shared = append(shared, "`"+m.Name+"`")
+			}
+		}
+		if len(rows) > 0 {
+			fmt.Fprintf(b, "| **%s** | |\n%s", kind, strings.Join(rows, ""))
+		}
+	}
+	if len(shared) > 0 {
+		fmt.Fprintf(b, "\nAs in [`%s`](#%[1]s): %s.\n", model.Name, strings.Join(shared, ", "))
+	}
+	if len(timers) > 0 {
+		fmt.Fprintf(b, "\nTimers call %s.\n", strings.Join(timers, " and "))
+	}
+}
+
+// cells returns a method's signature and description, escaped for a table.
+func cells(m command.Method) (head, text string) {
+	s := signature.Of(m)
+	cell := strings.NewReplacer("|", `\|`, "\n", " ").Replace
+	return cell(m.Name + s.String()), cell(s.Doc)
 }
 
 // paragraphs joins the lines of a comment into paragraphs, which end at empty lines.
