@@ -2,6 +2,7 @@ package listdiff
 
 import (
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"testing"
 
@@ -89,6 +90,29 @@ func TestLimitsOfEdits(t *testing.T) {
 	} {
 		if _, ok := Of(command.Changed{Old: one, New: other}); ok {
 			t.Errorf("a list was compared with %s", name)
+		}
+	}
+}
+
+// multiples encodes the first multiples of a number.
+func multiples(length, of int) command.Seen {
+	b := codec.AppendArrayLen(nil, length)
+	for i := range length {
+		b = codec.AppendInt(b, int64(i+1)*int64(of))
+	}
+	return command.Seen{Value: b}
+}
+
+func TestMemoryIsBounded(t *testing.T) {
+	for _, length := range []int{365, 20_000} {
+		c := command.Changed{Old: multiples(length, 1), New: multiples(length, -1)}
+		var before, after runtime.MemStats
+		runtime.ReadMemStats(&before)
+		edits, _ := Of(c)
+		runtime.ReadMemStats(&after)
+		used := int(after.TotalAlloc - before.TotalAlloc)
+		if most := Memory(len(c.Old.Value) + len(c.New.Value)); used > most || edits.Removed != length {
+			t.Errorf("%d items: %d are removed, using %d bytes; want all, and at most %d", length, edits.Removed, used, most)
 		}
 	}
 }

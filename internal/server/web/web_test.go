@@ -42,6 +42,7 @@ var patience = wiretest.Patience
 type site struct {
 	t      testing.TB
 	node   *node.Node
+	web    *Server
 	member *client.Client
 	url    string
 	http   *http.Client
@@ -52,14 +53,15 @@ func newSite(t testing.TB, conf node.Config) *site {
 	t.Helper()
 	conf.Name, conf.Addr, conf.Expect = "n1", "127.0.0.1:0", 1
 	n := cluster.Launch(t, conf)
-	go OfNode(n, nil).Serve(n.Web()) // Serve returns when the node stops
+	server := OfNode(n, nil)
+	go server.Serve(n.Web()) // Serve returns when the node stops
 	cluster.AwaitReady(t, n)
 	c, err := client.Dial(t.Context(), client.Config{Addrs: []string{"n1"}, Dial: n.DialMember, Timeout: patience})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() }) // Close always returns nil
-	s := &site{t: t, node: n, member: c, url: "http://" + n.Addr(), http: &http.Client{Transport: &http.Transport{}}}
+	s := &site{t: t, node: n, web: server, member: c, url: "http://" + n.Addr(), http: &http.Client{Transport: &http.Transport{}}}
 	t.Cleanup(s.http.CloseIdleConnections)
 	s.deploy("counter", "kv", "lock")
 	return s
