@@ -69,6 +69,7 @@ func fixedLimitRows() (rows []string) {
 		{"deployed scripts", scriptsMax},
 		{"bytes of all deployed scripts", scriptsBytesMax},
 		{"bytes of one `print`", printBytesMax},
+		{"bytes of tables that one call prints, after which they show as `{...}`", printedTablesMax},
 		{"bytes of an error message", messageTextMax},
 		{"bytes of a doc comment (the rest is dropped)", docBytesMax},
 		{"nested blocks and brackets", nestingMax},
