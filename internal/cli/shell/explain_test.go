@@ -162,7 +162,7 @@ if which == "caught" then local ok = pcall(inner) error("after", 0) end
 			t.Errorf("%s: got %q, want %q", input, got, want)
 		}
 	}
-	err := &TracedError{&command.Error{Code: command.CodeTimeout, Traceback: "counter.lua:2: in function inc"}, "work.lua:1: in main chunk"}
+	err := &TracedError{Err: &command.Error{Code: command.CodeTimeout, Traceback: "counter.lua:2: in function inc"}, Traceback: "work.lua:1: in main chunk"}
 	if got := traceback(err); got != "counter.lua:2: in function inc\nwork.lua:1: in main chunk" {
 		t.Error(got)
 	}

@@ -15,6 +15,8 @@ const traceLinesMax = 20
 type TracedError struct {
 	Err       error
 	Traceback string
+
+	raisedValue bool // a method raised a value, so the position in the message is not its own
 }
 
 func (e *TracedError) Error() string { return e.Err.Error() }
@@ -49,7 +51,7 @@ var typed = map[string]bool{"input": true, "stdin": true, "eval": true, "watch":
 func traceback(err error) string {
 	var t *TracedError
 	if !errors.As(err, &t) || t.Traceback == "" {
-		return ""
+		return ScriptTraceback(err)
 	}
 	var call *command.Error
 	if !errors.As(err, &call) {
@@ -61,6 +63,35 @@ func traceback(err error) string {
 		return call.Traceback + "\n" + t.Traceback
 	}
 	return t.Traceback
+}
+
+// leadingPlace matches the script and the line with which a message or a frame begins.
+var leadingPlace = regexp.MustCompile(`^([^\s:]+:)\d+:`)
+
+// ScriptTraceback returns the traceback of a runtime error in replicated code, if it has a line that the
+// message lacks. It returns "" for a refusal without a position, such as error(text, 0) or error(table).
+func ScriptTraceback(err error) string {
+	call, ok := errors.AsType[*command.Error](err)
+	if !ok || call.Value != nil {
+		return ""
+	}
+	if traced, ok := errors.AsType[*TracedError](err); ok && traced.raisedValue {
+		return ""
+	}
+	place := leadingPlace.FindStringSubmatch(call.Message)
+	if place == nil {
+		return ""
+	}
+	namesScript := false // a refusal may also begin like "12:30:"
+	addsLine := false
+	for frame := range strings.Lines(call.Traceback) {
+		namesScript = namesScript || strings.HasPrefix(frame, place[1])
+		addsLine = addsLine || !strings.HasPrefix(frame, place[0])
+	}
+	if namesScript && addsLine {
+		return call.Traceback
+	}
+	return ""
 }
 
 // CallLines is like TracebackLines, but adds the log index of a call that failed in the

@@ -63,6 +63,9 @@ func (c *Config) failure(t Result) {
 	if t.Code != "" {
 		fmt.Fprintf(c.Out, "      | %s\n", t.Code)
 	}
+	for frame := range strings.Lines(t.Traceback) {
+		fmt.Fprintf(c.Out, "      %s\n", strings.TrimRight(frame, "\n"))
+	}
 	if len(t.BuiltIn) > 0 {
 		fmt.Fprintf(c.Out, "      the project has no script for %s, so the built-in one was used\n", strings.Join(t.BuiltIn, ", "))
 	}
