@@ -15,6 +15,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/shell/luatable"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/lua/luacode"
+	"github.com/syncsh/syncsh/internal/lua/lualib"
 	"github.com/syncsh/syncsh/internal/lua/luastd"
 )
 
@@ -26,7 +27,7 @@ const (
 )
 
 // A recordExpr is a Lua expression in which a name stands for a field of a record. KEY is the record's
-// key, and VALUE all of it.
+// key, VALUE all of it, and $name one of the variables that it was compiled with.
 //
 // It may come from a link, and so is not trusted. It can't define a function, so it has no loop and no
 // assignment, and keeps nothing from one record to the next. It runs in a Lua state of its own, which has
@@ -40,25 +41,38 @@ type recordExpr struct {
 	fields []recordField
 	// The expression uses KEY, or VALUE.
 	usesKey, usesValue bool
+
+	variablePrefix string // see variablesAsNames
+	recordNames    int    // how often bind has met a field, KEY or VALUE
 }
 
 // A recordField is a field that an expression names.
 type recordField struct {
-	name  string
-	key   []byte // the name, encoded
-	found bool   // some record had it
+	name   string
+	key    []byte // the name, encoded
+	found  bool   // some record had it
+	isBare bool   // it appears as a name, and not as VALUE["name"]
 }
 
 // compileRecordExpr compiles an expression, which what names in errors. Evaluation stops when ctx is done.
-func compileRecordExpr(ctx context.Context, what, source string) (*recordExpr, error) {
+func compileRecordExpr(ctx context.Context, what, source string, variables map[string]lua.LValue) (*recordExpr, error) {
 	if len(source) > recordExprBytesMax {
 		return nil, &UsageError{fmt.Sprintf("the %s is longer than %d bytes", what, recordExprBytesMax)}
 	}
-	ret := parseExpression(source)
+	for _, name := range variablesIn(source) {
+		if variables["$"+name] == nil {
+			return nil, Usagef("the %s can't use $%s here; only .table has the prompt's variables", what, name)
+		}
+	}
+	code, prefix := variablesAsNames(source)
+	ret := parseExpression(code)
 	if ret == nil {
 		return nil, &UsageError{fmt.Sprintf(`the %s is not a Lua expression; the operators are == ~= < <= > >= and or not, as in status == "late" and total > 5000`, what)}
 	}
-	e := &recordExpr{lua: newRecordState(), guard: untraced}
+	e := &recordExpr{lua: newRecordState(), guard: untraced, variablePrefix: prefix}
+	for name, v := range variables {
+		e.lua.SetGlobal(name, v)
+	}
 	if err := e.bind(ret.Exprs[0]); err != nil {
 		return nil, &UsageError{fmt.Sprintf("the %s can't %v", what, err)}
 	}
@@ -108,13 +122,18 @@ func (e *recordExpr) bind(expressions ...ast.Expr) error {
 		switch x := expression.(type) {
 		case nil, *ast.NilExpr, *ast.TrueExpr, *ast.FalseExpr, *ast.NumberExpr, *ast.StringExpr:
 		case *ast.IdentExpr:
-			e.bindName(x.Value)
+			e.bindName(x)
 		case *ast.AttrGetExpr:
+			if key, ok := x.Key.(*ast.StringExpr); ok && dottedName(x.Object) == valueHeading {
+				e.addField(key.Value, false)
+			}
 			parts = []ast.Expr{x.Object, x.Key}
 		case *ast.LogicalOpExpr:
 			parts = []ast.Expr{x.Lhs, x.Rhs}
 		case *ast.RelationalOpExpr:
-			parts = []ast.Expr{x.Lhs, x.Rhs}
+			if err := e.bindComparison(x); err != nil {
+				return err
+			}
 		case *ast.StringConcatOpExpr:
 			parts = []ast.Expr{x.Lhs, x.Rhs}
 		case *ast.ArithmeticOpExpr:
@@ -144,15 +163,43 @@ func (e *recordExpr) bind(expressions ...ast.Expr) error {
 	return nil
 }
 
-func (e *recordExpr) bindName(name string) {
-	switch {
-	case name == keyHeading:
-		e.usesKey = true
-	case name == valueHeading:
-		e.usesValue = true
-	case !slices.ContainsFunc(e.fields, func(f recordField) bool { return f.name == name }):
-		e.fields = append(e.fields, recordField{name: name, key: codec.AppendString(nil, name)})
+func (e *recordExpr) bindName(name *ast.IdentExpr) {
+	if variable, ok := strings.CutPrefix(name.Value, e.variablePrefix); ok {
+		name.Value = "$" + variable
+		return
 	}
+	e.recordNames++
+	switch name.Value {
+	case keyHeading:
+		e.usesKey = true
+	case valueHeading:
+		e.usesValue = true
+	default:
+		e.addField(name.Value, true)
+	}
+}
+
+func (e *recordExpr) addField(name string, isBare bool) {
+	if !slices.ContainsFunc(e.fields, func(f recordField) bool { return f.name == name && f.isBare == isBare }) {
+		e.fields = append(e.fields, recordField{name: name, key: codec.AppendString(nil, name), isBare: isBare})
+	}
+}
+
+// bindComparison refuses "Major Genre" == "Drama". A column is quoted so, but here that is only text, and the
+// comparison would hold for all records or for none. A test of a variable, such as $mode == "all", is valid.
+func (e *recordExpr) bindComparison(x *ast.RelationalOpExpr) error {
+	namesBefore := e.recordNames
+	if err := e.bind(x.Lhs, x.Rhs); err != nil || e.recordNames > namesBefore {
+		return err
+	}
+	quoted, isQuoted := x.Lhs.(*ast.StringExpr)
+	if _, isLiteral := literal(x.Lhs, 0); isLiteral && !isQuoted {
+		quoted, isQuoted = x.Rhs.(*ast.StringExpr)
+	}
+	if !isQuoted {
+		return nil
+	}
+	return fmt.Errorf("compare the text %s with a constant; for that field, write %s[%[1]s]", lualib.PrintableLiteral(quoted.Value), valueHeading)
 }
 
 func (e *recordExpr) bindCallee(call *ast.FuncCallExpr) error {
@@ -221,7 +268,9 @@ var unworded = goFunction(func(l *lua.LState) int {
 
 func (e *recordExpr) setFields(record []byte) error {
 	for _, f := range e.fields {
-		e.lua.G.Global.RawSetString(f.name, lua.LNil)
+		if f.isBare {
+			e.lua.G.Global.RawSetString(f.name, lua.LNil)
+		}
 	}
 	r := codec.NewReader(record)
 	if len(e.fields) == 0 || r.Peek() != codec.KindMap {
@@ -232,6 +281,9 @@ func (e *recordExpr) setFields(record []byte) error {
 		for i := range e.fields {
 			if f := &e.fields[i]; string(f.key) == string(key) {
 				f.found = true
+				if !f.isBare {
+					continue
+				}
 				if err := e.set(f.name, value); err != nil {
 					return err
 				}

@@ -27,15 +27,17 @@ type Criteria struct {
 // A Search finds the entries that meet Criteria, for the console and for .table. One goroutine adds the
 // entries, and any may call Result.
 type Search struct {
-	filter, sort *recordExpr // nil if there is none
-	descending   bool
-	bytesMax     int
+	clauses         clauses
+	filter, groupBy *recordExpr   // nil if there is none
+	sort            []*recordExpr // for each of clauses.order, unless that is for the groups
+	bytesMax        int
 
 	mu     sync.Mutex
 	result SearchResult // its Matches are in order only after trim
 	limit  int          // the matches to keep; 0 for all
 	bytes  int          // of the matches
 	worst  *Match       // the last match, once limit is reached
+	groups groups
 }
 
 // A Match is an entry that a Search has found.
@@ -43,7 +45,7 @@ type Match struct {
 	command.Entry     // its Value is nil if it is a table that is larger than a page
 	Size          int // the entries of such a table
 
-	order lua.LValue // the value of Criteria.Sort
+	order []lua.LValue // the value of each sort key
 }
 
 // A SearchResult is what a Search has found so far.
@@ -60,32 +62,69 @@ type SearchResult struct {
 
 // NewSearch returns a search that keeps the first limit matches, or fewer if they exceed bytesMax. A limit
 // of 0 keeps all. It stops when ctx is done.
-func NewSearch(ctx context.Context, c Criteria, limit, bytesMax int) (s *Search, err error) {
-	s = &Search{descending: c.Descending, limit: limit, bytesMax: bytesMax}
-	if c.Filter != "" {
-		if s.filter, err = compileRecordExpr(ctx, "filter", c.Filter); err != nil {
+func NewSearch(ctx context.Context, c Criteria, limit, bytesMax int) (*Search, error) {
+	asked := clauses{filter: c.Filter}
+	if c.Sort != "" {
+		asked.order = []sortKey{{c.Sort, c.Descending}}
+	}
+	return newSearch(ctx, asked, limit, bytesMax)
+}
+
+func newSearch(ctx context.Context, c clauses, limit, bytesMax int) (s *Search, err error) {
+	s = &Search{clauses: c, limit: limit, bytesMax: bytesMax, groups: groups{positions: map[string]int{}}}
+	if c.filter != "" {
+		if s.filter, err = compileRecordExpr(ctx, "filter", c.filter, c.variables); err != nil {
 			return nil, err
 		}
 	}
-	if c.Sort == "" {
-		return s, nil
+	if c.groupBy != "" {
+		if _, isConstant := constantKey(c.groupBy); isConstant {
+			return nil, Usagef("a constant gives no groups; count by %s[%s]", valueHeading, c.groupBy)
+		}
+		if s.groupBy, err = compileRecordExpr(ctx, "grouping", c.groupBy, c.variables); err != nil {
+			return nil, err
+		}
+		return s, c.checkGroupOrder()
 	}
-	if _, isConstant := constantKey(c.Sort); isConstant {
-		return nil, &UsageError{fmt.Sprintf("a constant gives no order; sort by %s[%s]", valueHeading, c.Sort)}
+	for _, key := range c.order {
+		if _, isConstant := constantKey(key.source); isConstant {
+			return nil, Usagef("a constant gives no order; sort by %s[%s]", valueHeading, key.source)
+		}
+		e, err := compileRecordExpr(ctx, "order", key.source, c.variables)
+		if err != nil {
+			return nil, err
+		}
+		s.sort = append(s.sort, e)
 	}
-	s.sort, err = compileRecordExpr(ctx, "order", c.Sort)
-	return s, err
+	return s, nil
 }
+
+// isSatisfied reports whether a limit is reached that no later entry can affect. Only the goroutine that
+// adds entries may call it without s.mu.
+func (s *Search) isSatisfied() bool {
+	takesFirst := s.clauses.limit > 0 && s.sort == nil && !s.clauses.counts
+	return takesFirst && s.result.Matched >= s.clauses.limit
+}
+
+// errSatisfied ends a scan early.
+var errSatisfied = errors.New("the search has all its matches")
 
 // Scan searches the table at a path, of which page is the first page for scan.All. It holds one page at a time.
 func (s *Search) Scan(ctx context.Context, c *scan.Cursor, path command.Path, page command.TablePage) error {
-	return c.Each(path, page, func(e command.Entry) error {
+	err := c.Each(path, page, func(e command.Entry) error {
+		if s.isSatisfied() {
+			return errSatisfied
+		}
 		if e.Value == nil {
 			return s.addLarge(c, path, e.Key)
 		}
 		s.add(Match{Entry: e}, e.Value)
 		return ctx.Err()
 	})
+	if errors.Is(err, errSatisfied) {
+		return nil
+	}
+	return err
 }
 
 var errLargeRecord = errors.New("the record is too large to search")
@@ -126,7 +165,7 @@ func (s *Search) addLarge(c *scan.Cursor, path command.Path, key []byte) error {
 }
 
 func (s *Search) expressions() []*recordExpr {
-	return slices.DeleteFunc([]*recordExpr{s.filter, s.sort}, func(e *recordExpr) bool { return e == nil })
+	return slices.DeleteFunc(append([]*recordExpr{s.filter, s.groupBy}, s.sort...), func(e *recordExpr) bool { return e == nil })
 }
 
 func (s *Search) namesFields() bool {
@@ -143,34 +182,47 @@ func (s *Search) add(m Match, record []byte) {
 		return
 	}
 	s.result.Matched++
-	if s.worst != nil && s.compare(&m, s.worst) >= 0 {
+	if s.clauses.counts || (s.worst != nil && s.compare(&m, s.worst) >= 0) {
 		return
 	}
 	kept := &Match{Entry: command.Entry{Key: bytes.Clone(m.Key), Value: bytes.Clone(m.Value)}, Size: m.Size, order: m.order} // or it would retain its page
 	s.result.Matches = append(s.result.Matches, kept)
 	s.bytes += kept.bytes()
-	if s.limit > 0 && (len(s.result.Matches) >= 2*s.limit || s.bytes >= 2*s.bytesMax) {
+	if s.limit > 0 && (len(s.result.Matches) >= 2*s.limit || s.bytes/2 >= s.bytesMax) {
 		s.trim()
 	}
 }
 
-// evaluate reports whether a record passes the filter, and if so sets m.order.
+// evaluate reports whether a record passes the filter, and if so sets m.order or counts it in its group.
 func (s *Search) evaluate(m *Match, record []byte) (matches bool, err error) {
 	if s.filter != nil {
 		if v, err := s.filter.evaluate(m.Key, record); err != nil || !lua.LVAsBool(v) {
 			return false, err
 		}
 	}
-	m.order = lua.LNil
-	if s.sort != nil {
-		if m.order, err = s.sort.evaluate(m.Key, record); err != nil {
+	if s.groupBy != nil {
+		v, err := s.groupBy.evaluate(m.Key, record)
+		if err == nil {
+			err = s.groups.add(v)
+		}
+		return err == nil, err
+	}
+	for _, e := range s.sort {
+		v, err := e.evaluate(m.Key, record)
+		if err != nil {
 			return false, err
 		}
-	}
-	if keyRank(m.order) == rankNoKey { // tables have no order
-		m.order = lua.LNil
+		m.order = append(m.order, sortable(v))
 	}
 	return true, nil
+}
+
+// sortable returns v, or nil if it has no order, like a table.
+func sortable(v lua.LValue) lua.LValue {
+	if keyRank(v) == rankNoKey {
+		return lua.LNil
+	}
+	return v
 }
 
 // fail counts an entry that can't be searched.
@@ -192,19 +244,32 @@ func (s *Search) count(key []byte, err error) {
 }
 
 func (m *Match) bytes() int {
-	text, _ := m.order.(lua.LString)
-	return len(m.Key) + len(m.Value) + len(text)
+	n := len(m.Key) + len(m.Value)
+	for _, v := range m.order {
+		text, _ := v.(lua.LString)
+		n += len(text)
+	}
+	return n
+}
+
+func (s *Search) compare(a, b *Match) int {
+	for i := range s.sort {
+		if n := s.clauses.order[i].compare(a.order[i], b.order[i]); n != 0 {
+			return n
+		}
+	}
+	return 0
 }
 
 // compare orders values as keys are. Nil comes last in either direction.
-func (s *Search) compare(a, b *Match) int {
+func (k sortKey) compare(a, b lua.LValue) int {
 	switch {
-	case a.order == lua.LNil || b.order == lua.LNil:
-		return keyRank(a.order) - keyRank(b.order)
-	case s.descending:
-		return compareKeys(b.order, a.order)
+	case a == lua.LNil || b == lua.LNil:
+		return keyRank(a) - keyRank(b)
+	case k.descending:
+		return compareKeys(b, a)
 	}
-	return compareKeys(a.order, b.order)
+	return compareKeys(a, b)
 }
 
 // trim sorts the matches, and drops those beyond the limits. Equal ones stay in the order of the table.
@@ -231,6 +296,9 @@ func (s *Search) Result() SearchResult {
 	s.trim()
 	result := s.result
 	result.Matches = slices.Clone(result.Matches)
+	if s.isSatisfied() { // a later entry may have any field
+		return result
+	}
 	for _, e := range s.expressions() {
 		evaluated := result.Matched > 0 || e == s.filter && result.Searched > 0
 		for _, f := range e.fields {
@@ -248,7 +316,7 @@ func (r SearchResult) Warnings() (lines []string) {
 		lines = append(lines, fmt.Sprintf("left out %s for which the expression failed, first %s", tty.Count(r.Failed, "row"), r.FirstError))
 	}
 	for _, name := range r.Absent {
-		lines = append(lines, "no row has the field "+name)
+		lines = append(lines, "no row has the field "+harmless(keyText(lua.LString(name))))
 	}
 	return lines
 }

@@ -105,7 +105,7 @@ func TestTableFiltersAndSorts(t *testing.T) {
 		mixed + ` | where o == 1`:                                           "(0 rows)\nno row has the field o",
 		mixed + ` | sort "a b"`:                                             `a constant gives no order; sort by VALUE["a b"]`,
 		mixed + ` | where n | where m`:                                      errTableClause.Text,
-		mixed + ` | limit 5`:                                                errTableClause.Text,
+		mixed + ` | first 5`:                                                errTableClause.Text,
 	} {
 		if got := table(argument); got != want {
 			t.Errorf("%s:\ngot\n%s\nwant\n%s", argument, got, want)
@@ -141,7 +141,7 @@ func TestTableCompletesColumns(t *testing.T) {
 		`quakes.all at, pro`:                 "pro: at properties",
 		`quakes.all | where properties.m`:    "m: mag",
 		`quakes.all at | where at | sort pr`: "pr: at properties",
-		`quakes.all | w`:                     "w: where  sort ",
+		`quakes.all | w`:                     "w: where  count sort  limit ",
 		`quakes.all | where KEY == "q`:       ": ",
 		`rows `:                              ": a b",
 		`quakes.a`:                           "a: all async",

@@ -43,12 +43,12 @@ type selection struct {
 	columns []column // nil for all
 	star    bool     // all were requested with *
 
-	criteria Criteria
+	clauses clauses
 }
 
 func (s selection) isEmpty() bool { return s.columns == nil && !s.star && !s.searches() }
 
-func (s selection) searches() bool { return s.criteria != Criteria{} }
+func (s selection) searches() bool { return !s.clauses.isEmpty() }
 
 // wantsRecords reports whether only fields of records are selected, which a pair {key, value} can't have.
 func (s selection) wantsRecords() bool {
@@ -58,7 +58,7 @@ func (s selection) wantsRecords() bool {
 
 // IsTableArgument reports whether text is a valid argument of .table.
 func IsTableArgument(text string) bool {
-	text, _, err := cutCriteria(text)
+	text, _, err := cutClauses(text)
 	expression, _ := cutSelection(text)
 	return err == nil && HasCode(expression) && IsExpression(expression)
 }

@@ -30,6 +30,14 @@ type listing struct {
 // uncounted is the total of a range that was not read to its end.
 const uncounted = -1
 
+// whole returns a listing with all rows.
+func (list listing) whole(l *lua.LState) (listing, error) {
+	if list.readAll == nil {
+		return list, nil
+	}
+	return list.readAll(l)
+}
+
 // listValue lists the value of an expression other than a range.
 func (s *Session) listValue(v lua.LValue, chosen selection) (listing, error) {
 	t, isTable := v.(*lua.LTable)
