@@ -4,7 +4,7 @@ export { Cluster } from "./cluster.js";
 export { LocalNode, type NodeOptions } from "./localnode.js";
 export { Mirror, type MirrorOptions } from "./mirror.js";
 export type { HeldLock, HoldOptions } from "./locks.js";
-export type { ConsumeOptions, ReservedJob } from "./queues.js";
+export type { ConsumeOptions, ReservedJob } from "./jobs.js";
 export type { Status } from "./status.js";
 export type { Store } from "./store.js";
 export { SyncshError } from "./values.js";

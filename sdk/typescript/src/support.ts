@@ -6,7 +6,7 @@ import type { _Value } from "./values.js";
 export type { Cluster } from "./cluster.js";
 export type { Mirror, MirrorOptions } from "./mirror.js";
 export type { HeldLock, HoldOptions } from "./locks.js";
-export type { ConsumeOptions, ReservedJob } from "./queues.js";
+export type { ConsumeOptions, ReservedJob } from "./jobs.js";
 
 export { _liveOptions } from "./mirror.js";
 export { holdLock } from "./locks.js";

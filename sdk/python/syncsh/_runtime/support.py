@@ -13,6 +13,7 @@ from .containers import (
     _list_item,
     _Pages,
 )
+from .explainer import _Describe
 from .live import LiveQuery, _Accessor, _LiveQuery
 from .locks import HeldLock
 from .queues import Consumer, _Consumer
@@ -25,6 +26,7 @@ __all__ = [
     "LiveQuery",
     "_Accessor",
     "_Consumer",
+    "_Describe",
     "_Future",
     "_LiveQuery",
     "_Pages",
