@@ -368,11 +368,22 @@ type Alarm = wire.Alarm
 //		FailedTimerBytes int64
 //		// Packed reports that the small tables are packed, because the state would not fit otherwise.
 //		Packed bool
+//		// Indexes are the largest indexes, in descending order of size. Bytes includes them, but Objects does not.
+//		Indexes []IndexUsage
 //	}
 //
 //	type ObjectUsage struct {
 //		Name  string
 //		Bytes int64
+//	}
+//
+//	type IndexUsage struct {
+//		Object  string
+//		Name    string
+//		Table   string
+//		Entries int64
+//		Rows    int64 // of the table, including those that have no entry
+//		Bytes   int64
 //	}
 type Usage = wire.Usage
 

@@ -18,11 +18,16 @@ func (s Script) Hash() string {
 // The read argument lists the scripts as the caller last saw them; an empty source means
 // that the script must not be deployed.
 func AppendReplace(b []byte, read, scripts []Script) []byte {
-	hashes := make([]Script, len(read))
-	for i, s := range read {
+	return AppendHashes(appendScripts(appendHead(b, lengths[Replace], Head{Kind: Replace}), scripts), read)
+}
+
+// AppendHashes appends the name and the hash of each script.
+func AppendHashes(b []byte, scripts []Script) []byte {
+	hashes := make([]Script, len(scripts))
+	for i, s := range scripts {
 		hashes[i] = Script{s.Name, s.Hash()}
 	}
-	return appendScripts(appendScripts(appendHead(b, lengths[Replace], Head{Kind: Replace}), scripts), hashes)
+	return appendScripts(b, hashes)
 }
 
 // Conflict is the suffix of the error message when a Replace finds a changed script.

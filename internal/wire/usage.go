@@ -2,7 +2,7 @@ package wire
 
 import "slices"
 
-// UsageObjectsMax is the maximum number of objects in a Usage.
+// UsageObjectsMax is the maximum number of objects in a Usage, and also of indexes.
 const UsageObjectsMax = 100
 
 // Usage is the size of the replicated state. All nodes count its bytes in the same way.
@@ -14,6 +14,18 @@ type Usage struct {
 	FailedTimerBytes int64 `msgpack:"failed_timer_bytes,omitempty" json:"failed_timer_bytes,omitempty"`
 	// Packed reports that the small tables are packed, because the state would not fit otherwise.
 	Packed bool `msgpack:"packed,omitempty" json:"packed,omitempty"`
+	// Indexes are the largest indexes, in descending order of size. Bytes includes them, but Objects does not.
+	Indexes []IndexUsage `msgpack:"indexes,omitempty" json:"indexes,omitempty"`
+}
+
+// IndexUsage is the size of one index of one object.
+type IndexUsage struct {
+	Object  string `msgpack:"object" json:"object"`
+	Name    string `msgpack:"name" json:"name"`
+	Table   string `msgpack:"table" json:"table"`
+	Entries int64  `msgpack:"entries" json:"entries"`
+	Rows    int64  `msgpack:"rows" json:"rows"` // of the table, including those that have no entry
+	Bytes   int64  `msgpack:"bytes" json:"bytes"`
 }
 
 // ObjectUsage is the size of one object's state.
@@ -30,5 +42,6 @@ func VisibleUsage(u *Usage, visible func(object string) bool) *Usage {
 	}
 	limited := *u
 	limited.Objects = slices.DeleteFunc(slices.Clone(u.Objects), func(o ObjectUsage) bool { return !visible(o.Name) })
+	limited.Indexes = slices.DeleteFunc(slices.Clone(u.Indexes), func(ix IndexUsage) bool { return !visible(ix.Object) })
 	return &limited
 }

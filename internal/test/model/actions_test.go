@@ -78,6 +78,10 @@ var actions = []action{
 		for _, name := range pick(g, prototypes, prototypes[:1], prototypes[1:]) {
 			c := config{name: name, version: max(versions[name], 1), stepwise: g.IntN(6) > 0, omitOptional: g.IntN(6) == 0, payAtStep: g.IntN(5)}
 			c.strict = g.m.Version() > 2 && g.IntN(2) == 0
+			c.indexes = g.IntN(uniqueCodes)
+			if !c.stepwise && g.m.Version() >= indexesSince { // a duplicate would halt a migration, or block the upgrade
+				c.indexes = uniqueCodes
+			}
 			if raise {
 				c.version++
 			}
@@ -85,6 +89,7 @@ var actions = []action{
 		}
 		return deploy(scripts...)
 	}},
+	{"deploy a slow index", 3, (*generator).deploySlowIndex},
 	{"deploy all again", 1, func(g *generator) []byte { return deploy(describe(g.m).Scripts...) }},
 	{"roll back", 2, func(g *generator) []byte {
 		scripts := []command.Script{clockScript}
@@ -183,14 +188,15 @@ type config struct {
 	omitOptional  bool // omits the method named "optional"
 	noopMigration bool // the script's migrate method changes nothing
 	payAtStep     int  // migration step at which "bonus" pays money into "accounts"; 0 means never
+	indexes       int  // a variant in testdata/items.lua
 }
 
 func (c config) script() command.Script {
 	if c.name == "accounts" {
 		c.payAtStep = 0
 	}
-	return command.Script{Name: c.name + ".lua", Source: fmt.Sprintf("local config = {name = %q, version = %d, stepwise = %v, strict = %v, lean = %v, idle = %v, pay_at = %d} %s",
-		c.name, c.version, c.stepwise, c.strict, c.omitOptional, c.noopMigration, c.payAtStep, objectSource)}
+	return command.Script{Name: c.name + ".lua", Source: fmt.Sprintf("local config = {name = %q, version = %d, stepwise = %v, strict = %v, lean = %v, idle = %v, pay_at = %d, indexes = %d} %s",
+		c.name, c.version, c.stepwise, c.strict, c.omitOptional, c.noopMigration, c.payAtStep, c.indexes, objectSource)}
 }
 
 // moneyModule returns the Lua module that migrations use to convert account balances. Paying into
@@ -209,6 +215,6 @@ function C.replicated:spin(on) self.on = on self:turn() end
 function C.replicated:turn() if self.on then after(0, "turn") end end`}
 
 func firstScripts() []command.Script {
-	return []command.Script{moneyModule(false), {Name: "junk.lua", Source: junkSource}, clockScript,
+	return []command.Script{moneyModule(false), {Name: "junk.lua", Source: junkSource}, {Name: "items.lua", Source: itemsSource}, clockScript,
 		config{name: "accounts", version: 1}.script(), config{name: "bonus", version: 1}.script()}
 }

@@ -33,7 +33,7 @@ func checkLive(r *run) error {
 		apply(m, e.Entry, nil)
 		if random.IntN(6) == 0 {
 			path := [][]any{nil, {"rows"}, {"rows", 1.0}, {"junk", 1.0}, {"trail"}}[random.IntN(5)]
-			q := &liveQuery{object: objects[random.IntN(len(objects))], method: []string{"look", "peek"}[random.IntN(2)], args: must(client.EncodeArgs(path...))}
+			q := &liveQuery{object: objects[random.IntN(len(objects))], method: []string{"look", "peek", "audit"}[random.IntN(3)], args: must(client.EncodeArgs(path...))}
 			q.Subscription = live.Subscribe("", q.object, q.method, q.args, q)
 			queries = append(queries, q)
 		}

@@ -29,6 +29,7 @@ var oracles = []oracle{
 	{"stepwise", checkStepwise},
 	{"sessions", checkSessions},
 	{"loads", checkLoads},
+	{"indexes", checkIndexes},
 	{"watch", checkWatch},
 	{"live", checkLive},
 	{"history", checkHistory},
@@ -47,7 +48,11 @@ var requiredSituations = map[string]func(s step) bool{
 	"a conflicting deploy":          func(s step) bool { return strings.HasSuffix(s.result.Message, command.Conflict) },
 	"an evicted session":            func(s step) bool { return s.evictedSessions > 0 || *version < 5 },
 	"a load that migrates in steps": func(s step) bool { return s.loaded() && s.reports(command.InSteps) || *version < 7 },
-	"a stack overflow":              func(s step) bool { return strings.Contains(s.result.Message, "stack overflow") },
+	"a build of indexes":            func(s step) bool { return s.building || *version < indexesSince },
+	"a duplicate": func(s step) bool {
+		return strings.Contains(s.result.Message, "unique index") || *version < indexesSince
+	},
+	"a stack overflow": func(s step) bool { return strings.Contains(s.result.Message, "stack overflow") },
 	"an upgrade during a migration": func(s step) bool {
 		return s.command.Kind == command.Upgrade && s.runningMigrations > 0 || *version == 2
 	},

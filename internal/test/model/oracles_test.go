@@ -44,8 +44,8 @@ func checkRestore(r *run) error {
 // checkBatching checks that it makes no difference whether commands share a log entry. It replays
 // the run with one command per entry, and expects the same results and state.
 //
-// Entries applied during a migration are left out of that comparison, because each extra entry
-// would run another migration step. A second replay splits those entries too, and checks only the
+// Entries applied during a migration or a build are left out of that comparison, because each extra entry
+// would run another step. A second replay splits those entries too, and checks only the
 // guarantees about timers and random numbers.
 func checkBatching(r *run) error {
 	m, split := newMachine(), newRecorder(r.seed)
@@ -56,7 +56,7 @@ func checkBatching(r *run) error {
 			continue
 		}
 		entries := [][][]byte{e.commands}
-		if !slices.ContainsFunc(r.steps[e.First()-1:e.Index+1], func(s step) bool { return s.runningMigrations+s.haltedMigrations > 0 }) {
+		if !slices.ContainsFunc(r.steps[e.First()-1:e.Index+1], func(s step) bool { return s.runningMigrations+s.haltedMigrations > 0 || s.building }) {
 			entries = slices.Collect(slices.Chunk(e.commands, 1))
 		}
 		var got summary

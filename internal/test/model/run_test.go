@@ -46,6 +46,7 @@ type step struct {
 	runningMigrations, haltedMigrations, failedTimers int
 	evictedSessions                                   uint64
 	nextTimer                                         int64 // when the next timer is due, or 0 if there is none
+	building                                          bool  // indexes, for a deploy
 }
 
 // A summary describes a state machine after it has applied a log entry. Two state machines that
@@ -136,6 +137,7 @@ func (r *recorder) observe() step {
 	s := step{clock: r.m.Clock(), objects: readObjects(r.m), failedTimers: r.m.FailedTimers(), evictedSessions: r.m.ActiveSessionsEvicted()}
 	s.runningMigrations, s.haltedMigrations = r.m.Migrations()
 	s.nextTimer, _ = r.m.NextTimer()
+	s.building = r.m.Building()
 	return s
 }
 

@@ -22,6 +22,7 @@ const (
 	snapshotWhole    check = "snapshot has the state and configuration of its index"
 	ackSurvives      check = "acknowledged calls survive"
 	exactlyOnce      check = "exactly once"
+	indexesRight     check = "an index answers as a scan does"
 	loadsWhole       check = "a load brings its timers, at a higher index"
 	answersRight     check = "answers"
 	linearizable     check = "linearizable reads"

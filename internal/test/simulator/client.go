@@ -36,11 +36,13 @@ const (
 	opUser                         // change a user's permission, or remove the user
 	opLoad                         // a step of a load
 	opGuestRings                   // guest:rings(), like opRings
+	opReindex                      // deploy catalog.lua
+	opShuffle                      // catalog:shuffle()
 )
 
 func (k opKind) String() string {
 	return [...]string{"?", "counter:inc", "ledger:add", "counter:get", "ledger:get", "ledger:count", "deploy", "snapshot", "transfer", "member", "open",
-		"ledger:later", "ledger:revision", "ledger:rings", "setting", "user", "load", "guest:rings"}[k]
+		"ledger:later", "ledger:revision", "ledger:rings", "setting", "user", "load", "guest:rings", "reindex", "catalog:shuffle"}[k]
 }
 
 func (k opKind) writes() bool { return k == opInc || k == opAdd || k == opLater }
@@ -80,7 +82,7 @@ type op struct {
 	setting      *setting // for opSetting: the setting to change
 	user, right  string   // for opUser: the user and the new permission; an empty permission removes the user
 	padding      int      // opAdd: size of an extra, ignored argument
-	payload      []byte   // the encoded request of an opTransfer, opMember or opLoad
+	payload      []byte   // the encoded request of an opTransfer, opMember, opLoad, opReindex or opShuffle
 
 	session, serial, acked uint64
 	first                  *op  // for a retry, the first attempt
@@ -237,6 +239,8 @@ func (o *op) request(timeoutMs uint32) wire.Request {
 		counter, _ := scripts.Get("counter.lua")
 		req.Op = wire.OpDeploy
 		req.Payload = command.AppendDeploy(nil, 0, o.id, []command.Script{counter, {Name: "ledger.lua", Source: o.by.w.ledgerOf(o.revision)}})
+	case o.kind == opReindex:
+		req.Op = wire.OpDeploy
 	case o.kind == opSnapshot:
 		req.Op = wire.OpSnapshot
 	case o.kind == opTransfer:

@@ -288,7 +288,7 @@ func (h *history) caller(user string, c command.Head) *op {
 		}
 		h.opened(id, user)
 		return nil
-	case c.Kind == command.Tick, c.Kind == command.Load:
+	case c.Kind == command.Tick, c.Kind == command.Load, isCatalogs(c):
 		return nil
 	case !c.In:
 		return h.ops[c.Serial-1]
@@ -334,6 +334,10 @@ func (h *history) answered(o *op, res command.Result) outcome {
 			h.w.fail(loadsWhole, "%v is answered at index %d with %v %s, want %v", o, res.Index, res.Code, res.Message, want)
 		}
 		return happened
+	}
+	if o.kind == opReindex || o.kind == opShuffle {
+		h.catalogAnswered(o, res)
+		return unknown
 	}
 	s := &h.w.stats
 	switch res.Code {

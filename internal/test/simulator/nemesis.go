@@ -49,6 +49,9 @@ func (w *world) nemesis() {
 	if w.hasLoads() {
 		w.scheduleLoads()
 	}
+	if w.hasIndexes() {
+		w.scheduleIndexes()
+	}
 }
 
 // rivals disconnects all members from the leader at about the same time, so that several of

@@ -34,6 +34,8 @@ type stats struct {
 	Denied           int `done:"commands of users who had not the right, in the log"`
 	RemovedUsers     int `done:"users removed"`
 	Loads            int `done:"loads committed"`
+	WaitingDeploys   int `done:"deploys that had to wait for their indexes"`
+	Duplicates       int `done:"calls and deploys that a unique index refused"`
 	EarlyCommits     int `done:"commits of loads that preceded their skip"`
 	Skips            int `done:"entries that skip indexes"`
 	NoLeader         int `done:"answers: no leader"`

@@ -1,15 +1,17 @@
 -- The script of both prototypes. actions_test.go puts a table `config` in front of it.
-local money, junk, uuid = require("money"), require("junk"), require("syncsh.uuid")
-local T = object(config.name, {version = config.version, stepwise = config.stepwise, strict = config.strict or nil})
+local money, junk, items, uuid = require("money"), require("junk"), require("items"), require("syncsh.uuid")
+local T = object(config.name, {version = config.version, stepwise = config.stepwise, strict = config.strict or nil, indexes = items.indexes(config.indexes)})
 
 function T:init()
   self.rows, self.trail, self.junk, self.key, self.timer = {1, 2, 3, 4}, "", {}, {}, 0
+  self.items = {}
 end
 
 local function step(self, i)
   if not config.idle then
     self.rows[i], self.trail = money.convert(self.rows[i]), self.trail .. "migrated "
     if i == config.pay_at and accounts then accounts:add(1, 500) end
+    self.items.migrated = {code = -i, tags = {1, 1 + i % 3}}
     emit("step", uuid.v4())
   end
   return i < #self.rows and i + 1 or nil
@@ -42,6 +44,7 @@ function T.replicated:draw() emit("draw", uuid.v4()) return random(1000) end
 
 function T.replicated:churn(n, failure)
   local seen = junk.change(self, n)
+  for _ = 1, n do items.change(self) end
   junk.fail(self, failure)
   return seen
 end
@@ -101,5 +104,7 @@ function T.query:look(...)
   for _, k in ipairs {...} do value = value[k] end
   return value
 end
+
+function T.query:audit() return items.audit(self, config.indexes) end
 
 function T.query:peek(...) return accounts and accounts:look(...) end

@@ -1,0 +1,31 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+)
+
+// progressEvery is the interval between progress lines.
+const progressEvery = time.Second
+
+type progressKey struct{}
+
+type progress struct {
+	out     io.Writer
+	printed time.Time
+}
+
+// WithProgress returns a context for one deploy, which then writes to out how far its indexes have been built.
+func WithProgress(ctx context.Context, out io.Writer) context.Context {
+	return context.WithValue(ctx, progressKey{}, &progress{out: out})
+}
+
+// ReportProgress writes a line, if ctx comes from WithProgress and the last line is not too recent.
+func ReportProgress(ctx context.Context, line string) {
+	if p, ok := ctx.Value(progressKey{}).(*progress); ok && time.Since(p.printed) >= progressEvery {
+		fmt.Fprintln(p.out, line)
+		p.printed = time.Now()
+	}
+}
