@@ -74,6 +74,7 @@ var exitCodesByCommand = map[string]string{
 	"syncsh timers retry":   "0 1 2 3 4 5 130 json",
 	"syncsh top":            "0 2 3 4 5 130 json",
 	"syncsh transfer":       "0 1 2 3 4 5 130 json",
+	"syncsh trace":          "0 2 json",
 	"syncsh undo":           "0 1 2 3 4 5 130 json",
 	"syncsh user":           "2",
 	"syncsh user add":       "0 2 3 4 5 130 json",

@@ -70,7 +70,7 @@ func (c *Console) dotCandidates(text string) (word string, out []string) {
 		return arg, files
 	case "EXPR [FIELD...]":
 		return shell.Completer{Session: c.Session, Cluster: c.node}.TableCandidates(arg)
-	case "CALL", "EXPR", "[PERIOD] EXPR":
+	case "CALL", "INDEX|CALL", "EXPR", "[PERIOD] EXPR":
 		return c.candidates("return " + arg)
 	}
 	return arg, nil

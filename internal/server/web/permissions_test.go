@@ -100,6 +100,8 @@ var operations = []struct {
 	{wire.OpQuery, command.AppendDeploymentsQuery(nil, true), allReaders},
 	{wire.OpQuery, command.AppendExecQuery(nil, command.ExecReadOnly, "return board", nil), "DA"},
 	{wire.OpQuery, command.AppendExecQuery(nil, command.ExecDryRun, "return board", nil), "DA"},
+	{wire.OpQuery, command.AppendTrace(nil, command.TraceOptions{}, command.AppendExplain(nil, "board", "take", nil)), allReaders},
+	{wire.OpQuery, command.AppendTrace(nil, command.TraceOptions{}, command.AppendExplainAs(nil, "m", "board", "take", nil)), "A"},
 	{wire.OpQuery, command.AppendExplainAs(nil, "m", "board", "take", nil), "A"},
 	{wire.OpQuery, command.AppendUsers(nil), "A"},
 

@@ -44,7 +44,7 @@ var (
 	padding    = regexp.MustCompile(`  +`)
 	// indexArguments matches the arguments of a command that are log indexes, including the 17
 	// in "--at $((17 - 1))".
-	indexArguments = regexp.MustCompile(`(syncsh (undo|at|diff)|--(at|fix|from|to|since|until))([ =](\$\(\()?\d+\b)+`)
+	indexArguments = regexp.MustCompile(`(syncsh (undo|at|diff|trace)|--(at|fix|from|to|since|until))([ =](\$\(\()?\d+\b)+`)
 	digits         = regexp.MustCompile(`\d+`)
 )
 

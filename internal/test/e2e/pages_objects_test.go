@@ -47,6 +47,12 @@ func TestHistoryPage(t *testing.T) {
 	runWithOneNode(t, "docs/HISTORY.md", 10)
 }
 
+// TestDebuggingPage traces a past call, and profiles one that exceeds its budget.
+func TestDebuggingPage(t *testing.T) {
+	t.Parallel()
+	runWithOneNode(t, "docs/DEBUGGING.md", 7)
+}
+
 // TestMigrationsPage finds a mistake in three ways, and repairs it with undo and with load.
 func TestMigrationsPage(t *testing.T) {
 	requireJQ(t)

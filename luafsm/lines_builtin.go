@@ -1,0 +1,56 @@
+package luafsm
+
+import (
+	"strings"
+
+	"github.com/syncsh/syncsh/internal/builtin"
+	"github.com/syncsh/syncsh/internal/command"
+)
+
+// A collapsedCall is a call from a user's code into a built-in object or module. Those are long, and their line
+// numbers refer to inlined source. It becomes one row, and the calling line pays for it.
+type collapsedCall struct {
+	text   string
+	writes int
+	pcalls int // those in progress when it began
+}
+
+// isBuiltIn reports whether a script is syncsh.cron, or some release's script of a built-in object.
+func (p *program) isBuiltIn(script string) bool {
+	name := strings.TrimSuffix(script, ".lua")
+	d := p.defs[name]
+	if d == nil || d.script != script {
+		return name == "syncsh.cron"
+	}
+	return builtin.Recognize(name, func(method string) bool { return d.methods[method] != nil }).Name != ""
+}
+
+// collapse makes c stand for all the calls that it makes, in the place of its caller's line.
+func (t *lineTracer) collapse(c, caller *tracedCall, f *frame, name string) {
+	c.at = caller.at
+	c.depth = caller.depth
+	c.collapsed = &collapsedCall{pcalls: t.m.depth}
+	if t.recording() {
+		c.collapsed.text = t.callText(f, name)
+	}
+}
+
+func (t *lineTracer) stepCollapsed(c *tracedCall, f *frame, in *tracedInstruction, end int) {
+	if in.op != opReturn || t.m.calls != c.level || !t.recording() {
+		return
+	}
+	if results := t.operandList(f, in, 0, end); len(results) > 0 {
+		c.collapsed.text += " returns " + t.list(results)
+	}
+}
+
+// noteCollapsed adds the row of a call that has ended, if it was collapsed.
+func (t *lineTracer) noteCollapsed(c *tracedCall) {
+	switch call := c.collapsed; {
+	case call == nil:
+	case call.writes == 0:
+		t.note(c, command.RowRead, "", call.text)
+	default:
+		t.noteStored(c, call.writes, call.text+", with "+howMany(call.writes, "write"))
+	}
+}

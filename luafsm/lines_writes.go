@@ -1,0 +1,100 @@
+package luafsm
+
+import (
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/luafsm/state"
+	lua "github.com/yuin/gopher-lua"
+)
+
+// tracedWritesMax limits the writes that are shown for one instruction, such as a call of table.sort.
+const tracedWritesMax = 8
+
+// objectWith implements state.Witness.Object.
+func (t *lineTracer) objectWith(table *state.Table) string {
+	if o := t.m.roots.withTable(table); o != nil {
+		return o.name
+	}
+	return ""
+}
+
+// noteWrite implements state.Witness.Before. It ignores the machine's own tables, such as indexes, and those
+// that a library function is building.
+func (t *lineTracer) noteWrite(w state.Write) {
+	if len(t.calls) == 0 || t.witness.Work/itemsPerWork > recordedWorkMax { // the next probe then stops the recording
+		return
+	}
+	c := t.top()
+	object, keys := t.witness.Path(w.Table)
+	isStored := object != "" && !state.Same(w.Old, w.New)
+	name := "" // as the line has it
+	if state.Same(c.target, w.Table) && t.writes.all < tracedWritesMax {
+		name = c.targetName + t.key(w.Key)
+	}
+	if object != "" {
+		t.retract(command.RowRead, name) // the write shows the old value
+	}
+	switch {
+	case isStored && c.collapsed != nil:
+		c.collapsed.writes++
+		return
+	case isStored && t.writes.all >= tracedWritesMax:
+		t.writes.omitted++
+	case isStored:
+		t.noteStored(c, 1, t.pathText(object, keys)+t.key(w.Key)+"  "+t.changeText(w))
+	case name == "":
+		return
+	case object != "":
+		t.note(c, command.RowLocal, name, name+" stays "+t.content(w.New, tracedValueMax))
+	default:
+		t.noteUnstored(c, name, w)
+	}
+	t.writes.all++
+}
+
+func (t *lineTracer) changeText(w state.Write) string {
+	switch {
+	case !w.Shifts:
+		return t.content(w.Old, tracedValueMax) + " -> " + t.content(w.New, tracedValueMax)
+	case w.Old == lua.LNil:
+		return "inserted " + t.content(w.New, tracedValueMax)
+	}
+	return "removed " + t.content(w.Old, tracedValueMax)
+}
+
+// noteUnstored shows a write to a table outside the state.
+func (t *lineTracer) noteUnstored(c *tracedCall, name string, w state.Write) {
+	var text string
+	if w.Shifts {
+		text = name + " " + t.changeText(w)
+	} else {
+		text = name + " = " + t.text(w.New, tracedValueMax)
+	}
+	if t.witness.Knows(w.Table) {
+		text += " (no longer in the state)"
+	}
+	t.note(c, command.RowLocal, name, text)
+}
+
+// noteStored adds a row that stands for some writes to the state. It is shown at any depth.
+func (t *lineTracer) noteStored(c *tracedCall, writes int, text string) {
+	if t.recording() {
+		r := t.rowOf(c, command.RowWrite, text)
+		r.writes = writes
+		t.add(r)
+	}
+}
+
+// noteEffects adds the rows that have waited for the end of an instruction.
+func (t *lineTracer) noteEffects(c *tracedCall) {
+	if n := t.writes.omitted; n > 0 {
+		t.noteStored(c, n, "and "+howMany(n, "more write"))
+	}
+	if t.effect != "" {
+		t.noteStored(c, 1, t.effect)
+	}
+	t.writes = writeCount{}
+	t.effect = ""
+}
+
+// A writeCount counts the writes of one instruction, and those to the state that are not shown.
+type writeCount struct{ all, omitted int }
