@@ -117,12 +117,13 @@ func TestMemoryIsBounded(t *testing.T) {
 	}
 }
 
-// Items repeat, and too many are removed to search for the fewest edits.
+// Items repeat, and too many are inserted to search for the fewest edits.
 func TestManyEditsOfRepeatingItems(t *testing.T) {
-	before := slices.Repeat([]byte{1, 2, 3, 4, 5, 6}, 2*shortestMax)
-	after := slices.Repeat([]byte{1, 2, 3, 4, 5, 6, 2, 3, 4, 5, 6}, shortestMax)
-	edits, _ := Of(command.Changed{Old: listOf(append(before, before...)), New: listOf(append(after, after...))})
-	if edits.Removed != 2*shortestMax || edits.Inserted != 0 {
-		t.Errorf("%d items are removed and %d inserted, expected %d and 0", edits.Removed, edits.Inserted, 2*shortestMax)
+	const inserted = 2 * shortestMax
+	before := slices.Repeat([]byte{1, 2, 3, 4, 5, 6, 2, 3, 4, 5, 6}, inserted)
+	after := slices.Repeat([]byte{1, 2, 3, 4, 5, 6}, 2*inserted)
+	edits, _ := Of(command.Changed{Old: listOf(before), New: listOf(after)})
+	if edits.Removed != 0 || edits.Inserted != inserted {
+		t.Errorf("%d items are removed and %d inserted, expected 0 and %d", edits.Removed, edits.Inserted, inserted)
 	}
 }
