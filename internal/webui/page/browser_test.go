@@ -44,10 +44,13 @@ func (b *browser) mustCall(method string, params, result any) {
 	b.tab.Must(method, params, result)
 }
 
+// prelude defines $ for the tests' scripts, since the console has no globals.
+const prelude = `window.$ ??= id => document.getElementById(id); `
+
 // eval runs JavaScript that must not fail, and returns its value.
 func (b *browser) eval(js string) any {
 	b.t.Helper()
-	value, err := b.tab.Eval(js)
+	value, err := b.tab.Eval(prelude + js)
 	if err != nil {
 		b.t.Fatalf("%s: %v", js, err)
 	}
@@ -60,7 +63,7 @@ func (b *browser) eval(js string) any {
 func (b *browser) await(js string) any {
 	b.t.Helper()
 	for end := time.Now().Add(patience); ; time.Sleep(20 * time.Millisecond) {
-		value, err := b.tab.Eval(js)
+		value, err := b.tab.Eval(prelude + js)
 		if err == nil && value != nil && value != false {
 			return value
 		}

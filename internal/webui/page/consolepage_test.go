@@ -293,7 +293,7 @@ func TestConsoleLosesNodes(t *testing.T) {
 	b := browseConsole(t, c, 1280, 720, false)
 	b.awaitText("health", "leads 3 voters, tolerating 1 failure")
 	kill := d.Commands()[slices.IndexFunc(d.Commands(), func(c repl.DotCommand) bool { return c.Name == ".kill" })]
-	leader := b.await(`cluster.nodes.find(n => n.role === "leader").name`).(string)
+	leader := b.await(`$("health").textContent.match(/(\w+) leads/)[1]`).(string)
 	if err := kill.Run(t.Context(), nil, leader); err != nil {
 		t.Fatal(err)
 	}
@@ -304,13 +304,13 @@ func TestConsoleLosesNodes(t *testing.T) {
 	b.awaitText("nodes", "unreachable")
 	b.awaitText("charts", leader+" –")
 	lineEnd := `Number($("charts").querySelector("path[data-name=%s]").getAttribute("d").match(/([\d.]+) [\d.]+(h0)?$/)[1])`
-	b.awaitTrue(fmt.Sprintf(lineEnd+" < plot.right", leader))
+	b.awaitTrue(fmt.Sprintf(lineEnd+` < $("charts").querySelector("line").x2.baseVal.value`, leader))
 	b.awaitTrue(`$("charts").querySelectorAll(".outage")[3].getAttribute("d")`)
 	b.saveScreenshot("dead-node.png")
 	d.Client.Close()
 	b.awaitText("health", "No node is responding")
 	b.awaitText("charts", "Calls per second\t–")
 	b.clickButton("views", "Data")
-	b.awaitTrue(`$("problem").textContent && !over`)
+	b.awaitTrue(`$("problem").textContent && $("over").hidden`)
 	b.checkNoConsoleErrors()
 }

@@ -8,12 +8,14 @@ package page
 
 import (
 	"context"
+	"crypto/rand"
 	"crypto/sha256"
 	"crypto/subtle"
 	"embed"
 	"encoding/base64"
 	"fmt"
 	"io"
+	"io/fs"
 	"net"
 	"net/http"
 	"net/netip"
@@ -25,8 +27,8 @@ import (
 //go:embed *.html *.css *.js console
 var files embed.FS
 
-// include matches a comment that is replaced with a file's content. A page is served as one
-// document, so that its policy can name the only script and style by their hashes.
+// include matches a comment that is replaced with a file's content. Styles and the playground's
+// script are inline, so that a page's policy can name them by their hashes.
 var include = regexp.MustCompile(`/\* include (\S+) \*/\n`)
 
 // assemble returns an embedded file with its includes expanded.
@@ -53,14 +55,18 @@ const (
 // requestBytesMax limits a request from the page. It leaves room for a 1 MB script, or an edited value.
 const requestBytesMax = 4 << 20
 
-// HTML returns the page and its Content-Security-Policy.
+// HTML returns the page and its Content-Security-Policy. Those of the console are good for one response.
 func HTML(kind Kind) (page, policy string) {
+	var scripts string
 	if kind == Running {
-		page = assemble("console/console.html")
+		// A nonce also covers what its module imports. 'self' would admit every response of the HTTP API.
+		nonce := rand.Text()
+		page = strings.Replace(assemble("console/console.html"), `nonce=""`, `nonce="`+nonce+`"`, 1)
+		scripts = "'nonce-" + nonce + "'"
 	} else {
 		page = strings.Replace(assemble("page.html"), `data-kind="play"`, `data-kind="`+string(kind)+`"`, 1)
+		scripts = hashOf(page, "script")
 	}
-	scripts := hashOf(page, "script")
 	if kind == Site {
 		scripts += " 'self' 'wasm-unsafe-eval'"
 	}
@@ -86,13 +92,16 @@ type Asked interface {
 
 // Handler serves the page. API requests must send the secret as their Basic auth password.
 func Handler(kind Kind, a Asked, secret string) http.Handler {
-	html, policy := HTML(kind)
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {
+		html, policy := HTML(kind)
 		w.Header().Set("Content-Type", "text/html; charset=utf-8")
 		w.Header().Set("Content-Security-Policy", policy+"; frame-ancestors 'none'")
 		io.WriteString(w, html)
 	})
+	if kind == Running {
+		mux.HandleFunc("GET /console/{module}", serveModule)
+	}
 	mux.HandleFunc("POST /ask", func(w http.ResponseWriter, r *http.Request) {
 		if _, given, _ := r.BasicAuth(); subtle.ConstantTimeCompare([]byte(given), []byte(secret)) != 1 {
 			http.Error(w, "Open the address that syncsh printed, including the part after the #.", http.StatusForbidden)
@@ -122,6 +131,17 @@ func Handler(kind Kind, a Asked, secret string) http.Handler {
 			mux.ServeHTTP(w, r)
 		}
 	})
+}
+
+// serveModule serves one of the console's scripts.
+func serveModule(w http.ResponseWriter, r *http.Request) {
+	name := "console/" + r.PathValue("module")
+	if _, err := fs.Stat(files, name); err != nil || !strings.HasSuffix(name, ".js") {
+		http.NotFound(w, r)
+		return
+	}
+	w.Header().Set("Content-Type", "text/javascript; charset=utf-8")
+	io.WriteString(w, assemble(name))
 }
 
 // ofThisMachine reports whether host, with an optional port, is a loopback name or address.

@@ -136,9 +136,9 @@ func TestConsolePicture(t *testing.T) {
 	b.clickButton("rows", "cents")
 	b.awaitTrue(`document.querySelector("th[aria-sort]")`)
 	b.clickButton("rows", "cents")
-	b.awaitTrue(`place.desc && $("rows").rows[1].cells[1].textContent > "199"`)
+	b.awaitTrue(`document.querySelector("th[aria-sort=descending]") && $("rows").rows[1].cells[1].textContent > "199"`)
 	b.run(`shop.orders[5]`)
 	b.awaitText("out", "Ann Lee")
-	b.eval(`input.blur()`)
+	b.eval(`$("input").blur()`)
 	b.checkFitsWindow("console")
 }

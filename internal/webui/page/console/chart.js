@@ -1,12 +1,15 @@
 // Line charts over time, in SVG.
 
+import {byteSize, localTime, short} from "./format.js";
+import {make} from "./shared.js";
+
 const plot = {width: 340, height: 132, left: 54, right: 334, top: 8, bottom: 112};
 const gapMs = 10_000; // without a sample for this long, the line is interrupted
 const lineColours = 6; // the classes line0 to line5
 
 // buildChart draws {title, lines, inBytes, mayIdle}. A line is {name, points, isLimit}, and a point
 // [ms, value]. A value is missing during an outage or, with mayIdle, also while there are no calls.
-function buildChart({title, lines, inBytes, mayIdle}, from, to) {
+export function buildChart({title, lines, inBytes, mayIdle}, from, to) {
   const format = inBytes ? byteSize : short;
   const highest = Math.max(0, ...lines.flatMap(line => line.points.map(([, value]) => value ?? 0)));
   const top = axisTop(highest, inBytes);
@@ -40,7 +43,7 @@ function axisTop(highest, inBytes) {
 }
 
 // pathOf starts a new part after each gap. A part begins with a dot, so that a single point is visible.
-function pathOf(points, x, y) {
+export function pathOf(points, x, y) {
   let path = "";
   let previous = -Infinity;
   for (const [ms, value = null] of points) {

@@ -1,9 +1,13 @@
 // The cluster's health: charts, alarms, nodes, the largest objects and the methods.
 
-views.set("cluster", {section: "cluster", request: () => ["trend"], show: showCharts});
+import {buildChart} from "./chart.js";
+import {setText} from "./draw.js";
+import {byteSize, callName, number, short} from "./format.js";
+import {$} from "./shared.js";
+import {cluster, noneNote, withheldNote} from "./status.js";
+import {showTable} from "./table.js";
 
-const withheldNote = () => cluster.withheld && "This requires permission to read all objects (" + cluster.withheld + ").";
-const noneNote = () => cluster.nodes?.some(n => n.alive) ? "None." : "Unknown, because no node is responding.";
+export const clusterView = {section: "cluster", request: () => ["trend"], show: showCharts};
 
 function showCharts(samples) {
   const line = (name, pick) => ({name, points: samples.map(s => [s.at, pick(s)])});
@@ -23,7 +27,7 @@ function showCharts(samples) {
   $("charts").replaceChildren(...[...cluster.withheld ? [] : ofCalls, ...ofMemory].map(chart => buildChart(chart, from, to)));
 }
 
-function showCluster() {
+export function showCluster() {
   const alarms = cluster.alarms || [];
   $("alarms-heading").classList.toggle("error", alarms.length > 0);
   showTable("alarms", ["node", "alarm", "details"], alarms.map(a => [a.node, {text: a.name, style: "error"}, {text: a.text, style: "wrap"}]));

@@ -1,8 +1,14 @@
 // The calls that failed recently. They arrive with the status.
 
-views.set("errors", {section: "errors"});
+import {setText} from "./draw.js";
+import {callName, duration} from "./format.js";
+import {$} from "./shared.js";
+import {cluster, noneNote, withheldNote} from "./status.js";
+import {showTable} from "./table.js";
 
-function showErrors() {
+export const errorsView = {section: "errors"};
+
+export function showErrors() {
   const errors = cluster.errors || [];
   const recent = errors.some(e => e.seconds_ago < 60);
   const tab = $("views").querySelector("[data-view=errors]");

@@ -1,7 +1,12 @@
 // An object's methods, and the form that calls one. Option: method. A link never has arguments, or it
 // could prepare a call for the user to confirm.
 
-views.set("methods", {
+import {once, problemStyle, problemText, submit} from "./change.js";
+import {patch} from "./draw.js";
+import {go, place, urlOf} from "./place.js";
+import {$, make, print} from "./shared.js";
+
+export const methodsView = {
   section: "methods",
   ofObject: true,
   request: () => place.object && ["methods", {name: place.object, method: place.method}],
@@ -16,7 +21,7 @@ views.set("methods", {
     const hint = !methods.length ? "This object has no methods that run in the cluster." : place.method ? `There is no method ${place.method}.` : "Choose a method.";
     patch($("form"), [{object, form, doc, hint}], () => form ? buildForm(object, form) : make("div", {}, buildDoc(doc), make("p", {class: "dim"}, hint)));
   },
-});
+};
 
 // buildDoc shows a comment's paragraphs, `code` and **bold** text. Of a link it shows only the text.
 function buildDoc(text) {

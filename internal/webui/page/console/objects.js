@@ -1,10 +1,14 @@
-// The list of objects, and what the page offers for the selected one.
+// The list of objects.
+
+import {patch, setText} from "./draw.js";
+import {count, number} from "./format.js";
+import {go, onPlace, place, poller} from "./place.js";
+import {$, make} from "./shared.js";
 
 let objectsSkipped = 0;
 let objectsPerPage = 0;
-let traits = null; // the objectTraits of the selected object, with its name; null until they are known
 
-const pollObjects = poller(() => ["objects", {text: $("search").value, skip: objectsSkipped}], a => {
+export const pollObjects = poller(() => ["objects", {text: $("search").value, skip: objectsSkipped}], a => {
   if (a.problem) return patch($("objects"), [a.problem], text => make("p", {class: "note error"}, text));
   const {objects, skip, matches, perPage} = a.view;
   const paged = matches > perPage;
@@ -29,6 +33,7 @@ function markSelected() {
     b.tabIndex = b === (selected || buttons[0]) ? 0 : -1;
   }
 }
+onPlace(markSelected);
 
 $("objects").onkeydown = event => {
   const before = event.target.previousElementSibling;
@@ -58,16 +63,3 @@ $("search").onkeydown = async event => {
 };
 $("objects-previous").onclick = () => listFrom(objectsSkipped - objectsPerPage);
 $("objects-next").onclick = () => listFrom(objectsSkipped + objectsPerPage);
-
-const pollTraits = poller(() => {
-  if (traits?.name !== place.object) showTraits(null);
-  return place.object && ["about", {name: place.object}];
-}, a => {
-  if (!a.problem) showTraits({...a.view, name: place.object});
-});
-
-function showTraits(known) {
-  traits = known;
-  $("parts").querySelector("[data-view=jobs]").hidden = !traits?.isQueue;
-  showTools();
-}

@@ -3,21 +3,30 @@
 // A place is {view, object, path} and the view's options, all strings. Its URL is
 // #/VIEW/OBJECT/KEY/KEY?OPTION=TEXT. Anybody can write one, so opening a place only reads.
 
-// Each view's file adds it here:
+import {patch, setText} from "./draw.js";
+import {hasSecret} from "./session.js";
+import {$, act, input, make, over, world} from "./shared.js";
+
+// The views by name. A view has:
 //   section   the id of its element
 //   request   returns the arguments of ask, which are polled while it is shown, or nothing
 //   show      draws the response. It may return the ms until the next poll, or false for none
 //   enter     is called first, for any place of the view, with the place before it
+//   outdate   is called after the user has changed the state
 //   ofObject  it is a part of an object
 //   outlastsProblems  returns true if it stays visible when its request fails
-const views = new Map();
+export const views = new Map();
 
-let place = {view: "records", object: "", path: []};
+export let place = {view: "records", object: "", path: []};
 let unseen = true; // no response for this place has been shown yet
 let lastObject = ""; // where the button Data leads
-let cluster = null; // the latest status
 
-function urlOf({view, object, path = [], ...options}) {
+const placeListeners = [];
+
+// onPlace calls a function whenever a place has been opened.
+export const onPlace = listener => placeListeners.push(listener);
+
+export function urlOf({view, object, path = [], ...options}) {
   const segments = object ? [view, object, ...path] : [view];
   const query = Object.entries(options).filter(([, text]) => text).map(([name, text]) => name + "=" + encodeURIComponent(text.toWellFormed()));
   return "#/" + segments.map(encodeURIComponent).join("/") + (query.length ? "?" + query.join("&") : "");
@@ -34,30 +43,8 @@ function placeOf(hash) {
   }
 }
 
-// The address that syncsh prints has the secret instead of a place.
-const hasSecret = () => /^#[^/]/.test(location.hash);
-
-// takeSecret moves the secret out of the URL, so that a copied link lacks it.
-function takeSecret() {
-  if (hasSecret()) return history.replaceState(null, "", "#/");
-  try {
-    secret = localStorage.getItem("secret") || "";
-  } catch { // the browser blocks storage, so only the printed address works
-    secret = "";
-  }
-}
-
-// keepSecret stores the secret for reloads and other tabs. Only this origin can read it, and the browser
-// never sends it by itself. Any site can link to a wrong one, so call this only once it has been accepted.
-function keepSecret() {
-  try {
-    localStorage.setItem("secret", secret);
-  } catch { // as in takeSecret
-  }
-}
-
 // go opens a place. With replace, Back skips the present one.
-function go(to, {replace = false, state = null} = {}) {
+export function go(to, {replace = false, state = null} = {}) {
   const url = urlOf(to);
   if (replace || url === location.hash) history.replaceState(state, "", url);
   else history.pushState(state, "", url);
@@ -69,7 +56,7 @@ addEventListener("popstate", () => {
   else showPlace();
 });
 
-function showPlace() {
+export function showPlace() {
   const before = place;
   place = placeOf(location.hash);
   lastObject = place.object || lastObject;
@@ -90,11 +77,19 @@ function showPlace() {
   view.enter?.(before);
   if (hadFocus && !document.activeElement.checkVisibility()) document.querySelector("main").focus();
   pollView();
-  pollTraits();
+  for (const listener of placeListeners) listener();
 }
 
+// refreshView reads the present place again, after a change.
+export function refreshView() {
+  views.get(place.view).outdate?.();
+  pollView();
+}
+
+export const isSearch = at => at.view === "records" && Boolean(at.filter || at.sort);
+
 // tableAt returns the place that shows the first records at the path of a place.
-const tableAt = ({object, path}) => ({view: "records", object, path});
+export const tableAt = ({object, path}) => ({view: "records", object, path});
 
 // isOfObject reports whether the present place belongs to the view Data.
 const isOfObject = () => Boolean(place.object || views.get(place.view).ofObject);
@@ -109,7 +104,6 @@ function showHeader() {
   patch($("path"), labels.map((label, i) => ({label, to: tableAt({object, path: path.slice(0, i)})})), ({label, to}) =>
     make("button", {disabled: !object, onclick: () => go(to)}, label.length > 200 ? label.slice(0, 200) + "..." : label));
   input.placeholder = "?" + lastObject;
-  markSelected();
 }
 
 for (const b of $("views").children) b.onclick = () => go({view: b.dataset.view, object: b.dataset.view === "records" ? lastObject : ""});
@@ -118,7 +112,7 @@ for (const b of $("parts").children) b.onclick = () => go({view: b.dataset.view,
 // poller returns a function that starts polling anew, and discards the responses that are
 // still in flight. request and show are as in a view. A slow request is repeated less often. So is
 // a failed one, which would crowd out the cluster's recent errors.
-function poller(request, show) {
+export function poller(request, show) {
   let turn = 0;
   let timer;
   return async function poll() {
@@ -138,7 +132,7 @@ function poller(request, show) {
   };
 }
 
-const pollView = poller(() => views.get(place.view).request?.(), a => {
+export const pollView = poller(() => views.get(place.view).request?.(), a => {
   const view = views.get(place.view);
   setText("problem", a.problem || "");
   $(view.section).hidden = Boolean(a.problem) && !view.outlastsProblems?.();

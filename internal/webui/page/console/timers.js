@@ -1,6 +1,12 @@
 // The failed and pending timers of an object, or of all. Option: after for a later page.
 
-views.set("timers", {
+import {setText} from "./draw.js";
+import {localTime, number, relative} from "./format.js";
+import {place} from "./place.js";
+import {cluster} from "./status.js";
+import {showPager, showTable} from "./table.js";
+
+export const timersView = {
   section: "timers",
   request: () => ["timers", {name: place.object, after: place.after}],
   show(list) {
@@ -12,7 +18,7 @@ views.set("timers", {
     setText("pending-note", list.pendingProblem || (list.pending.length ? "" : place.after ? "No more." : "None."));
     showPager("timers", list.next);
   },
-});
+};
 
 function failedNote({failed, failedUnlisted}) {
   const unlisted = failedUnlisted ? `The cluster has ${number(failedUnlisted)} more that are not listed. ` : "";
