@@ -62,3 +62,9 @@ func read() (s sample) {
 // Wasted returns the bytes of the process's heap that lie unused between objects. New objects of the
 // right size can use them, but the operating system can't take them back.
 func Wasted() int64 { return read().gaps }
+
+// Held returns the bytes that Go's runtime has taken from the operating system, and not returned.
+func Held() int64 {
+	s := read()
+	return s.spans() + s.free + s.other
+}

@@ -353,3 +353,12 @@ func TestConsoleWithoutBrowser(t *testing.T) {
 	c.idleMax = time.Millisecond
 	await(`{"op": "move", "world": 1}`, "timers and watches were stopped")
 }
+
+// The chart of memory has the whole process, which is far more than the budget of an idle node holds.
+func TestTrendHasTheProcess(t *testing.T) {
+	t.Parallel()
+	admin, _ := startShop(t)
+	if got := openConsole(t, admin).monitor.samples()[0].Memory["n1"]; got < 4<<20 {
+		t.Errorf("got %d bytes, want at least 4 MiB", got)
+	}
+}

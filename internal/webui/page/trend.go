@@ -24,7 +24,7 @@ type sample struct {
 	P99    *float64         `json:"p99,omitempty"`
 	State  *int64           `json:"state,omitempty"`
 	Quota  int64            `json:"quota,omitempty"`
-	Memory map[string]int64 `json:"memory,omitempty"` // the used part of each node's memory budget, by name
+	Memory map[string]int64 `json:"memory,omitempty"` // of each node's process, by name
 }
 
 func sampleOf(v *top.View, s *client.Status) sample {
@@ -41,8 +41,8 @@ func sampleOf(v *top.View, s *client.Status) sample {
 		out.Quota = s.State.Quota
 	}
 	for _, n := range s.Nodes {
-		for _, part := range n.Memory {
-			out.Memory[n.Name] += part.Bytes
+		if n.ProcessBytes > 0 {
+			out.Memory[n.Name] = n.ProcessBytes
 		}
 	}
 	return out
