@@ -23,24 +23,13 @@ func ParseValue(text string) (encoded []byte, err error) {
 	return encodeLiteral(ret.Exprs[0])
 }
 
-// ParseValues is like ParseValue for a list with commas, which may be empty.
-func ParseValues(text string) (encoded [][]byte, err error) {
-	ret := parseExpression("f(" + text + "\n)")
-	if ret == nil {
-		return nil, errNoLiteral
+// EncodeArg encodes the result of ParseArg.
+func EncodeArg(text string) (encoded []byte, err error) {
+	v, err := ParseArg(text)
+	if err != nil {
+		return nil, err
 	}
-	call, ok := ret.Exprs[0].(*ast.FuncCallExpr)
-	if !ok || dottedName(call.Func) != "f" {
-		return nil, errNoLiteral
-	}
-	for _, arg := range call.Args {
-		value, err := encodeLiteral(arg)
-		if err != nil {
-			return nil, err
-		}
-		encoded = append(encoded, value)
-	}
-	return encoded, nil
+	return encoder{}.value(nil, v, "the value", 0)
 }
 
 func encodeLiteral(e ast.Expr) ([]byte, error) {
@@ -54,15 +43,6 @@ func encodeLiteral(e ast.Expr) ([]byte, error) {
 		return nil, errors.New(invalid.Text)
 	}
 	return encoder{}.value(nil, v, "the value", 0)
-}
-
-// DryRunText formats the response to a dry run as .explain does.
-func DryRunText(r command.Result) (string, error) {
-	x, err := explained(r)
-	if err != nil {
-		return "", err
-	}
-	return x.text(), nil
 }
 
 // previewFieldsMax limits Preview.Fields.

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/wire"
 )
 
 // A Blame lists the calls that changed a value, newest first.
@@ -20,6 +21,8 @@ type BlamedCall struct {
 	Caller string `json:"caller"`
 	Call   string `json:"call"`
 	Values string `json:"values"`
+	// Object is the one whose method was called. It is empty for any other command, such as an exec.
+	Object string `json:"-"`
 }
 
 // blame replays the history until it has the result, or the page stops it.
@@ -50,5 +53,37 @@ func (c *Console) blame(ctx context.Context, p *tab, l location) (Blame, error) 
 	case <-ctx.Done():
 		return Blame{}, ctx.Err()
 	}
-	return c.Blame(ctx, place)
+	found, err := c.Blame(ctx, place)
+	if err != nil {
+		return Blame{}, err
+	}
+	if err := c.withholdCalls(ctx, found.Calls); err != nil {
+		return Blame{}, err
+	}
+	return found, nil
+}
+
+// withheldCall replaces the text of a call that the login may not read.
+const withheldCall = "(your login may not read this call)"
+
+// withholdCalls leaves the text of a call only if the login may read its object, and that of another command
+// only if it may read all objects. It asks a node each time, since permissions change.
+func (c *Console) withholdCalls(ctx context.Context, calls []BlamedCall) error {
+	ctx, cancel := context.WithTimeout(ctx, c.lookTimeout)
+	defer cancel()
+	_, err := c.client.Exec(ctx, wire.OpQuery, wire.Stale, command.AppendListMigrations(nil)) // requires read for all
+	if !denied(err) {
+		return err
+	}
+	readable := map[string]bool{"": false}
+	for i, call := range calls {
+		if _, known := readable[call.Object]; !known {
+			_, err := c.tableReader(call.Object, nil).query(ctx, command.PageQuery{})
+			readable[call.Object] = err == nil
+		}
+		if !readable[call.Object] {
+			calls[i].Call = withheldCall
+		}
+	}
+	return nil
 }

@@ -188,7 +188,7 @@ func TestConsoleShowsMarkupLiterally(t *testing.T) {
 	asText := func(id string) {
 		t.Helper()
 		b.awaitText(id, markup)
-		if got := b.eval(`document.title + document.querySelectorAll("img, td b, pre b, h2 b, #path b").length`); got != "syncsh0" {
+		if got := b.eval(`document.title.slice(-6) + document.querySelectorAll("img, td b, pre b, h2 b, #path b").length`); got != "syncsh0" {
 			t.Errorf("%s: title and elements: %v", id, got)
 		}
 	}
@@ -221,6 +221,12 @@ func TestConsoleShowsMarkupLiterally(t *testing.T) {
 	b.clickButton("views", "Errors")
 	asText("failures")
 	b.checkNoConsoleErrors()
+
+	// The policy admits only the page's own modules, and not any script of its origin.
+	if got := b.eval(`new Promise(done => document.body.append(Object.assign(document.createElement("script"),
+		{type: "module", src: "console/format.js?again", onload: () => done("loaded"), onerror: () => done("blocked")})))`); got != "blocked" {
+		t.Errorf("a script without the nonce was %v", got)
+	}
 }
 
 // A user who may read only one object sees its records and timers. For everything else, the console

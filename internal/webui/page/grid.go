@@ -1,6 +1,7 @@
 package page
 
 import (
+	"cmp"
 	"maps"
 	"math"
 	"slices"
@@ -13,8 +14,8 @@ import (
 )
 
 const (
-	// columnsMax is the most fields that get a column each. Tables with more are not records.
-	columnsMax = 24
+	// columnsMax is the most fields that get a column each. A row counts its other fields.
+	columnsMax = 64
 	// cellBytesMax limits the text of a cell.
 	cellBytesMax = 200
 )
@@ -37,6 +38,8 @@ type row struct {
 	// not a record has Value instead.
 	Cells []*cell `json:"cells,omitempty"`
 	Value *cell   `json:"value,omitempty"`
+	// Others is the number of the record's fields that have no column.
+	Others int `json:"others,omitempty"`
 	// Expires is when a key of a kv expires, in Unix milliseconds, or 0.
 	Expires float64 `json:"expires,omitempty"`
 }
@@ -92,14 +95,15 @@ func numberOf(encoded []byte) float64 {
 }
 
 // gridOf lays out entries. If asRecords is set, the fields that their values share become columns.
-func gridOf(entries []entry, asRecords bool) grid {
+// sort is the expression that they are sorted by, if any.
+func gridOf(entries []entry, asRecords bool, sort string) grid {
 	g := grid{Columns: []column{}, Rows: make([]row, len(entries))}
 	fields := make([]map[string][]byte, len(entries))
 	if asRecords {
 		for i, e := range entries {
 			fields[i] = fieldsOf(e.Value)
 		}
-		g.Columns = columnsOf(fields)
+		g.Columns = columnsOf(fields, sort)
 	}
 	for i, e := range entries {
 		r := row{key: keyOf(e.Key)}
@@ -111,10 +115,12 @@ func gridOf(entries []entry, asRecords bool) grid {
 			r.Value = &value
 		default:
 			r.Cells = make([]*cell, len(g.Columns))
+			r.Others = len(fields[i])
 			for j, column := range g.Columns {
 				if encoded, ok := fields[i][string(column.encoded)]; ok {
 					value := cellOf(encoded, cellBytesMax)
 					r.Cells[j] = &value
+					r.Others--
 				}
 			}
 		}
@@ -137,16 +143,13 @@ func fieldsOf(encoded []byte) map[string][]byte {
 	return fields
 }
 
-// columnsOf returns all fields of the records, or none if there are too many or the records don't
-// share them. Either way, no field is left out.
-func columnsOf(records []map[string][]byte) []column {
+// columnsOf returns the fields of the records, or none if the records don't share them. If there are too many,
+// it keeps the most common ones, and the one that they are sorted by.
+func columnsOf(records []map[string][]byte, sort string) []column {
 	all := map[string]int{} // the number of records that have each field
 	for _, fields := range records {
 		for name := range fields {
 			all[name]++
-		}
-		if len(all) > columnsMax {
-			return []column{}
 		}
 	}
 	if !shareFields(records, all) {
@@ -154,8 +157,16 @@ func columnsOf(records []map[string][]byte) []column {
 	}
 	columns := []column{}
 	for name := range all {
-		columns = append(columns, columnOf([]byte(name)))
+		c := columnOf([]byte(name))
+		if c.Sort == sort {
+			all[name] = math.MaxInt
+		}
+		columns = append(columns, c)
 	}
+	slices.SortFunc(columns, func(a, b column) int {
+		return cmp.Or(cmp.Compare(all[string(b.encoded)], all[string(a.encoded)]), strings.Compare(a.Key, b.Key))
+	})
+	columns = columns[:min(len(columns), columnsMax)]
 	slices.SortFunc(columns, func(a, b column) int { return strings.Compare(a.Key, b.Key) })
 	return columns
 }

@@ -83,6 +83,7 @@ type objectList struct {
 type listedObject struct {
 	Name      string `json:"name"`
 	Prototype string `json:"prototype,omitempty"`
+	IsQueue   bool   `json:"isQueue,omitempty"`
 }
 
 // search lists the objects whose name or prototype contains text, ignoring case. An object
@@ -93,18 +94,23 @@ func (k *catalog) search(ctx context.Context, c *client.Client, text string, ski
 		return objectList{}, err
 	}
 	text = strings.ToLower(strings.TrimSpace(text))
-	matches := []listedObject{}
-	for _, o := range d.Objects {
+	var matches []*command.Object
+	for i := range d.Objects {
+		o := &d.Objects[i]
 		switch name := strings.ToLower(o.Name); {
 		case name == text:
-			matches = slices.Insert(matches, 0, listedObject{o.Name, o.Prototype})
+			matches = slices.Insert(matches, 0, o)
 		case strings.Contains(name, text) || strings.Contains(strings.ToLower(o.Prototype), text):
-			matches = append(matches, listedObject{o.Name, o.Prototype})
+			matches = append(matches, o)
 		}
 	}
 	lastPage := max(len(matches)-1, 0) / objectsPerPage * objectsPerPage
 	skip = min(max(skip, 0), lastPage) // objects may have been dropped
-	return objectList{matches[skip:min(skip+objectsPerPage, len(matches))], skip, objectsPerPage, len(matches)}, nil
+	listed := []listedObject{}
+	for _, o := range matches[skip:min(skip+objectsPerPage, len(matches))] {
+		listed = append(listed, listedObject{o.Name, o.Prototype, isQueue(*o)})
+	}
+	return objectList{listed, skip, objectsPerPage, len(matches)}, nil
 }
 
 // script is the source of an object.

@@ -12,10 +12,15 @@ import (
 
 // An outcome is what a call or an edit did, or would do.
 type outcome struct {
-	Text  string `json:"text"`            // the results, or the report of a dry run
-	Fails bool   `json:"fails,omitempty"` // the dry run ended with an error
-	Index uint64 `json:"index,omitempty"` // the log index of a change
-	Undo  string `json:"undo,omitempty"`  // the command that takes it back
+	Results []string `json:"results,omitempty"` // of a call, in Lua notation
+	Index   uint64   `json:"index,omitempty"`   // the log index of a change
+	Undo    string   `json:"undo,omitempty"`    // the command that takes it back
+
+	// The report of a dry run; see shell.Preview.
+	Text      string              `json:"text,omitempty"`
+	Changes   []shell.FieldChange `json:"changes,omitempty"`
+	Remaining int                 `json:"remaining,omitempty"`
+	Fails     bool                `json:"fails,omitempty"` // it ended with an error
 }
 
 // An unknownOutcome is the error of a command that may have run, or may still run.
@@ -43,6 +48,6 @@ func dryRun(ctx context.Context, c *client.Client, query []byte) (outcome, error
 	if err != nil {
 		return outcome{}, err
 	}
-	text, err := shell.DryRunText(r)
-	return outcome{Text: text, Fails: result.Err() != nil}, err
+	p, err := shell.DryRunPreview(r)
+	return outcome{Text: p.Text, Changes: p.Fields, Remaining: p.Remaining, Fails: result.Err() != nil}, err
 }

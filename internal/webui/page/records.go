@@ -95,7 +95,7 @@ func (r *tableReader) records(ctx context.Context, q recordsQuery) (records, err
 	if err != nil {
 		return records{}, err
 	}
-	out := records{Size: head.Size, grid: gridOf(entries, len(r.path) > 0)}
+	out := records{Size: head.Size, grid: gridOf(entries, len(r.path) > 0, "")}
 	if len(entries) > 0 {
 		if out.Earlier, err = r.continues(ctx, entries[0].Key, command.Descending); err != nil {
 			return records{}, err

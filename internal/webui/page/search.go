@@ -52,6 +52,7 @@ type matches struct {
 type search struct {
 	*shell.Search
 	run   int
+	sort  string
 	path  command.Path
 	index uint64
 	size  int
@@ -83,7 +84,7 @@ func (c *Console) search(ctx context.Context, p *tab, q searchQuery) (matches, e
 }
 
 func (c *Console) startSearch(ctx context.Context, q searchQuery) (s *search, err error) {
-	s = &search{run: q.Run, done: make(chan struct{})}
+	s = &search{run: q.Run, sort: q.Sort, done: make(chan struct{})}
 	if s.path, err = q.keys(); err != nil {
 		return nil, err
 	}
@@ -147,6 +148,6 @@ func (s *search) page(n int) matches {
 	for _, m := range result.Matches[out.Skip:min(out.Skip+rowsPerPage, out.Kept)] {
 		entries = append(entries, entry{m.Entry, m.Size})
 	}
-	out.grid = gridOf(entries, len(s.path) > 0)
+	out.grid = gridOf(entries, len(s.path) > 0, s.sort)
 	return out
 }

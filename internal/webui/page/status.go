@@ -39,6 +39,9 @@ type status struct {
 	Alarms []alarm     `json:"alarms"`
 	State  *wire.Usage `json:"state"` // nil if no node reports it
 
+	Login  string `json:"login"`  // see Console.Login
+	Acting string `json:"acting"` // the user that calls act for by default, if any
+
 	// What the page offers.
 	MayDeploy  bool `json:"mayDeploy"`
 	HasHistory bool `json:"hasHistory"`
@@ -128,7 +131,7 @@ func (m *monitor) fetch(ctx context.Context, c *client.Client) (*client.Status, 
 
 // unreachable returns the status that follows s when no node responds.
 func (s status) unreachable(err error) status {
-	out := status{Cluster: s.Cluster, Health: "No node is responding: " + err.Error(), Withheld: s.Withheld}
+	out := status{Health: "No node is responding: " + err.Error(), Withheld: s.Withheld}
 	for _, n := range s.Nodes {
 		out.Nodes = append(out.Nodes, top.Node{Name: n.Name, Addr: n.Addr})
 	}
@@ -136,7 +139,7 @@ func (s status) unreachable(err error) status {
 }
 
 func statusOf(v *top.View, why string) status {
-	s := status{Cluster: v.Cluster, Healthy: v.Healthy, Health: health(v, why), Nodes: v.Nodes, Calls: v.Calls[:min(len(v.Calls), callsMax)]}
+	s := status{Healthy: v.Healthy, Health: health(v, why), Nodes: v.Nodes, Calls: v.Calls[:min(len(v.Calls), callsMax)]}
 	for _, failure := range v.Failed {
 		if isRetried(failure) {
 			s.Retried++

@@ -2,7 +2,10 @@ package page
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/syncsh/syncsh/internal/cli/tty"
@@ -15,6 +18,8 @@ const (
 	// Indentation multiplies the size of JSON by its depth.
 	jsonBytesMax = 256 << 10
 	jsonDepthMax = 32
+	// spreadDepthMax limits the indentation of tables, for the same reason.
+	spreadDepthMax = 4
 )
 
 // A wholeValue is a value other than a table, shown alone. A string's Text has no quotes, and escapes only
@@ -65,4 +70,32 @@ func jsonDepth(text string) (deepest int) {
 			depth--
 		}
 	}
+}
+
+// spreadText returns a value in Lua notation, with each field of a record on a line of its own.
+func spreadText(encoded []byte) string { return spreadAt(encoded, 0) }
+
+func spreadAt(encoded []byte, depth int) string {
+	fields := fieldsOf(encoded)
+	items := elementsOf(encoded)
+	hasTables := slices.ContainsFunc(items, func(item []byte) bool { return kindOf(item) == kindTable })
+	if depth == spreadDepthMax || (len(fields) == 0 && !hasTables) {
+		return cellOf(encoded, valueBytesMax).Text
+	}
+	var lines []string
+	for _, item := range items {
+		lines = append(lines, spreadAt(item, depth+1))
+	}
+	for _, key := range slices.SortedFunc(maps.Keys(fields), compareKeys) {
+		name := strings.TrimPrefix(indexOf([]byte(key)), ".")
+		lines = append(lines, name+" = "+spreadAt(fields[key], depth+1))
+	}
+	margin := "\n" + strings.Repeat("  ", depth)
+	return "{" + margin + "  " + strings.Join(lines, ","+margin+"  ") + "," + margin + "}"
+}
+
+// compareKeys orders encoded keys: numbers first, and then the others by their text.
+func compareKeys(a, b string) int {
+	x, y := []byte(a), []byte(b)
+	return cmp.Or(cmp.Compare(kindOf(x), kindOf(y)), cmp.Compare(numberOf(x), numberOf(y)), strings.Compare(keyText(x), keyText(y)))
 }

@@ -2,7 +2,7 @@
 
 import {buildChart} from "./chart.js";
 import {setText} from "./draw.js";
-import {byteSize, callName, number, short} from "./format.js";
+import {byteSize, callName, clusterName, number, short} from "./format.js";
 import {$} from "./shared.js";
 import {cluster, noneNote, withheldNote} from "./status.js";
 import {showTable} from "./table.js";
@@ -19,7 +19,7 @@ function showCharts(samples) {
     {title: "p99 in ms", mayIdle: true, lines: [line("", s => s.p99)]},
   ];
   const ofMemory = [
-    {title: "Memory budget in use", inBytes: true, lines: nodes.map(name => line(name, s => s.memory?.[name]))},
+    {title: "Process memory", inBytes: true, lines: nodes.map(name => line(name, s => s.memory?.[name]))},
     {title: quota.length ? "State" : "State, without a quota", inBytes: true, lines: [line("", s => s.state), ...quota]},
   ];
   const to = samples.at(-1)?.at ?? Date.now();
@@ -33,7 +33,7 @@ export function showCluster() {
   showTable("alarms", ["node", "alarm", "details"], alarms.map(a => [a.node, {text: a.name, style: "error"}, {text: a.text, style: "wrap"}]));
   setText("alarms-note", alarms.length ? "" : noneNote());
 
-  setText("cluster-id", "Nodes" + (cluster.cluster ? " of cluster " + cluster.cluster.slice(0, 8) : ""));
+  setText("cluster-id", "Nodes" + (cluster.cluster ? " of " + clusterName(cluster.cluster) : ""));
   showTable("nodes", ["node", "role", "address", "term", "applied", "lag", "calls/s", "trouble"], (cluster.nodes || []).map(n => n.alive
     ? [n.name, n.role, n.addr, String(n.term), number(n.applied), number(n.lag), n.counts ? short(n.calls_per_second) : "", {text: n.trouble || "", style: "error"}]
     : [n.name, {text: "unreachable", style: "error"}, n.addr, {text: "", span: 5}]));

@@ -6,6 +6,7 @@ export const entries = n => count(n, "entry", "entries");
 export const short = n => n === null ? "" : n >= 10 || n === 0 ? number(Math.round(n)) : String(Number(n.toPrecision(2)));
 export const sentence = text => text.charAt(0).toUpperCase() + text.slice(1) + (/[.?!]$/.test(text) ? "" : ".");
 export const localTime = ms => new Date(ms).toLocaleString("sv"); // this locale writes 2030-12-31 23:59:59
+export const clusterName = id => "cluster " + id.slice(0, 8);
 export const callName = c => c.method ? c.object + ":" + c.method : (c.object || "others") + " (read)";
 
 export function byteSize(bytes) {

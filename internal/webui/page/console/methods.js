@@ -1,10 +1,12 @@
 // An object's methods, and the form that calls one. Option: method. A link never has arguments, or it
 // could prepare a call for the user to confirm.
 
-import {once, problemStyle, problemText, submit} from "./change.js";
+import {once, submit} from "./change.js";
 import {patch} from "./draw.js";
 import {go, place, urlOf} from "./place.js";
+import {previewReport, problemReport, showReport} from "./report.js";
 import {$, make, print} from "./shared.js";
+import {cluster} from "./status.js";
 
 export const methodsView = {
   section: "methods",
@@ -40,21 +42,27 @@ function buildForm(object, form) {
   if (!form.mayCall && !form.mayPreview) return make("div", {}, ...about, make("p", {class: "dim"}, "Your login may not use this method."));
 
   const controls = form.params.map(buildControl);
-  const actingFor = textInput({placeholder: "nobody"});
-  const result = make("pre", {id: "result", role: "status"});
+  const actingFor = textInput("input", cluster.acting || "nobody");
+  const result = make("div", {id: "result", class: "report", role: "status"});
   let turn = 0;
+  let isPreview = false; // the result is a preview, or will be
   async function send(dryRun) {
     const mine = ++turn;
-    const args = form.params.map((p, i) => {
-      const text = controls[i].value;
-      return {name: p.name, text, syntax: p.optional && !text ? "lua" : p.syntax};
-    });
-    Object.assign(result, {className: "dim", textContent: dryRun ? "Trying it ..." : "Calling ..."});
+    const args = form.params.flatMap((p, i) => argumentsOf(p, controls[i].value));
+    isPreview = dryRun;
+    showReport(result, {text: dryRun ? "Trying it ..." : "Calling ...", style: "dim"});
     const a = await submit("call", {call: {object, method: form.name, args, as: actingFor.value, dryRun}});
-    const text = a.problem ? problemText(a) : dryRun ? a.view.text : resultText(a.view);
-    if (mine === turn) Object.assign(result, {className: a.problem ? problemStyle(a) : a.view.fails ? "error" : "", textContent: text});
+    const report = a.problem ? problemReport(a) : dryRun ? previewReport(a.view) : {text: resultText(a.view)};
+    if (mine === turn) showReport(result, report);
     result.scrollIntoView({block: "nearest"});
-    if (!dryRun && (mine !== turn || !result.checkVisibility())) print(a.problem ? "error" : "out", `${object}:${form.name}: ${text}`);
+    if (!dryRun && (mine !== turn || !result.checkVisibility())) print(a.problem ? "error" : "out", `${object}:${form.name}: ${report.text}`);
+  }
+
+  // The outcome of a call stays, since it may be unknown.
+  function outdatePreview() {
+    if (!isPreview) return;
+    turn++;
+    showReport(result, {});
   }
 
   // Enter in a field presses the first button, which is Preview if there is one.
@@ -62,23 +70,42 @@ function buildForm(object, form) {
     form.mayPreview ? once(make("button", {class: "plain"}, "Preview"), () => send(true)) : "",
     form.mayCall ? once(make("button", {class: "primary"}, "Call"), () => send(false)) : make("span", {}, "Your login may preview this method, but not call it."),
   ];
-  const holdsKey = event => event.repeat && event.key === "Enter" ? event.preventDefault() : undefined;
-  return make("form", {onkeydown: holdsKey}, ...about,
+  function pressFirst(event) {
+    const isEnter = event.key === "Enter" && !event.shiftKey && !event.isComposing;
+    if (!isEnter || event.target.matches("button, select, .many")) return;
+    event.preventDefault();
+    if (!event.repeat) buttons.find(Boolean).click();
+  }
+  return make("form", {onkeydown: pressFirst, oninput: outdatePreview}, ...about,
     ...form.params.map((p, i) => buildField(p.name, p.type + (p.optional && p.type !== "any" ? ", optional" : ""), controls[i], p.doc)),
-    buildField("Act for", "user, optional", actingFor, ""),
+    buildField("Act for", "user, optional", actingFor, cluster.acting && `If this is empty, the call acts for ${cluster.acting}, as --as says.`),
     make("div", {class: "buttons"}, ...buttons), result);
 }
 
-const resultText = ({text, index}) => (text || "No results.") + (index ? `\nApplied at index ${index}.` : "");
-const textInput = attributes => make("input", {spellcheck: "false", autocapitalize: "off", autocomplete: "off", ...attributes});
+// argumentsOf returns the arguments in a field. That of ... has one on each line.
+function argumentsOf({name, syntax, optional}, text) {
+  if (name === "...") return text ? text.replace(/\n$/, "").split("\n").map(line => ({name, text: line, syntax})) : [];
+  return [{name, text, syntax: optional && !text ? "lua" : syntax}];
+}
+
+const resultText = ({results, index}) => (results?.join("\n") ?? "No results.") + (index ? `\nApplied at index ${index}.` : "");
+const textInput = (tag, placeholder) => make(tag, {spellcheck: "false", autocapitalize: "off", autocomplete: "off", placeholder});
 
 function buildField(name, type, control, doc) {
   return make("label", {class: "field"}, make("span", {}, make("b", {}, name), " ", make("small", {}, type)), control, doc ? make("small", {}, doc) : "");
 }
 
-function buildControl({type, syntax, choices, optional}) {
+const placeholders = {text: "text, without quotes", number: "a number", word: 'text, 5, "5", true or {a = 1}'};
+
+function buildControl({name, syntax, choices, optional}) {
   if (choices) return make("select", {}, ...(optional ? ["", ...choices] : choices).map(text => make("option", {value: text}, text)));
-  if (syntax === "text") return textInput({placeholder: "text, without quotes"});
-  if (syntax === "list") return textInput({placeholder: "Lua values, with commas"});
-  return textInput({placeholder: ["number", "integer"].includes(type) ? "" : 'a Lua value: "text", 5, true or {a = 1}'});
+  const isMany = name === "...";
+  const area = textInput("textarea", (isMany ? "on each line: " : "") + placeholders[syntax]); // an input would drop line breaks
+  area.classList.toggle("many", isMany);
+  area.rows = 1;
+  area.oninput = () => {
+    area.style.height = ""; // so that it can shrink
+    area.style.height = area.scrollHeight + 2 * area.clientTop + "px";
+  };
+  return area;
 }

@@ -14,13 +14,13 @@ export const pollObjects = poller(() => ["objects", {text: $("search").value, sk
   const paged = matches > perPage;
   objectsSkipped = skip;
   objectsPerPage = perPage;
-  patch($("objects"), objects, o => make("button", {title: o.name, onclick: () => openObject(o.name)}, o.name, o.prototype ? make("small", {}, o.prototype) : ""));
+  patch($("objects"), objects, o => make("button", {title: o.name, onclick: () => openObject(o)}, o.name, o.prototype ? make("small", {}, o.prototype) : ""));
   setText("matches", paged ? `${number(skip + 1)}–${number(skip + objects.length)} of ${number(matches)}` : count(matches, "object"));
   $("objects-previous").hidden = !paged;
   $("objects-next").hidden = !paged;
   $("objects-previous").disabled = skip === 0;
   $("objects-next").disabled = skip + objects.length >= matches;
-  if (!place.object && place.view === "records" && objects.length) go({view: "records", object: objects[0].name}, {replace: true});
+  if (!place.object && place.view === "records" && objects.length) go(homeOf(objects[0]), {replace: true});
   markSelected();
 });
 
@@ -50,9 +50,12 @@ function listFrom(skip) {
   return pollObjects();
 }
 
-// openObject stays on the same part, if every object has that.
+const homeOf = ({name, isQueue}) => ({view: isQueue ? "jobs" : "records", object: name});
+
+// openObject stays on the methods, the timers or the source, if one of those is shown.
 function openObject(object) {
-  go({view: place.object && place.view !== "jobs" ? place.view : "records", object});
+  const stays = place.object && place.view !== "jobs" && place.view !== "records";
+  go(stays ? {view: place.view, object: object.name} : homeOf(object));
 }
 
 $("search").oninput = () => listFrom(0);

@@ -18,8 +18,8 @@ import {$, act, input, make, over, world} from "./shared.js";
 export const views = new Map();
 
 export let place = {view: "records", object: "", path: []};
-let unseen = true; // no response for this place has been shown yet
-let lastObject = ""; // where the button Data leads
+let scrollTo = null; // where the first response for this place scrolls to
+let lastData = {view: "records", object: ""}; // where the button Data leads
 
 const placeListeners = [];
 
@@ -59,7 +59,7 @@ addEventListener("popstate", () => {
 export function showPlace() {
   const before = place;
   place = placeOf(location.hash);
-  lastObject = place.object || lastObject;
+  if (place.object) lastData = {view: place.view === "jobs" ? "jobs" : "records", object: place.object};
   const view = views.get(place.view);
   const sameData = urlOf(tableAt(before)) === urlOf(tableAt(place)) && before.view === place.view;
   const hadFocus = document.querySelector("main").contains(document.activeElement);
@@ -68,7 +68,7 @@ export function showPlace() {
     if (section.id !== view.section) section.hidden = true;
     else if (!sameData) section.hidden = Boolean(view.request); // until its response arrives
   }
-  unseen = true;
+  scrollTo = sameData ? {top: 0} : {top: 0, left: 0};
   setText("problem", "");
   setText("script", "");
   $("tools").hidden = true;
@@ -103,10 +103,10 @@ function showHeader() {
   const labels = object ? [object, ...path] : [view === "source" ? "New script" : "No object"];
   patch($("path"), labels.map((label, i) => ({label, to: tableAt({object, path: path.slice(0, i)})})), ({label, to}) =>
     make("button", {disabled: !object, onclick: () => go(to)}, label.length > 200 ? label.slice(0, 200) + "..." : label));
-  input.placeholder = "?" + lastObject;
+  input.placeholder = "?" + lastData.object;
 }
 
-for (const b of $("views").children) b.onclick = () => go({view: b.dataset.view, object: b.dataset.view === "records" ? lastObject : ""});
+for (const b of $("views").children) b.onclick = () => go(b.dataset.view === "records" ? lastData : {view: b.dataset.view});
 for (const b of $("parts").children) b.onclick = () => go({view: b.dataset.view, object: place.object});
 
 // poller returns a function that starts polling anew, and discards the responses that are
@@ -137,7 +137,7 @@ export const pollView = poller(() => views.get(place.view).request?.(), a => {
   setText("problem", a.problem || "");
   $(view.section).hidden = Boolean(a.problem) && !view.outlastsProblems?.();
   if (a.problem) return;
-  if (unseen) $(view.section).querySelector(".scroll")?.scrollTo(0, 0); // a hidden one can't be scrolled
-  unseen = false;
+  if (scrollTo) $(view.section).querySelector(".scroll")?.scrollTo(scrollTo); // a hidden one can't be scrolled
+  scrollTo = null;
   return view.show(a.view);
 });

@@ -5,8 +5,9 @@ import {go, place} from "./place.js";
 import {$, make} from "./shared.js";
 
 // showTable fills a table. A heading is a string or {text, opens, sorted}, and a cell a string or
-// {text, style, span, opens, actions, id}. opens is the place that a click opens, and actions lists
+// {text, style, span, opens, actions, id, label}. opens is the place that a click opens, and actions lists
 // buttons as {label, run}; run gets that object. A cell flashes when the text of the same id changes.
+// label stands for the heading in a table that hides those.
 export function showTable(id, headings, rows) {
   const table = $(id);
   const head = table.createTHead();
@@ -31,7 +32,7 @@ function buildCell(cell, old) {
     return make("td", {class: "actions"}, ...cell.actions.map(a => make("button", {class: "plain", tabindex: -1, onclick: () => a.run(a)}, a.label)));
   }
   const content = cell.opens ? make("button", {tabindex: -1, onclick: () => go(cell.opens)}, cell.text) : cell.text;
-  const td = make("td", {class: cell.style, colspan: cell.span}, content);
+  const td = make("td", {class: cell.style, colspan: cell.span, "data-label": cell.label}, content);
   td.shows = cell.id;
   if (cell.id && old?.shows === cell.id && old.textContent !== cell.text) td.classList.add("changed");
   return td;

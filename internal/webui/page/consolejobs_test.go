@@ -1,0 +1,148 @@
+package page
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/syncsh/syncsh/internal/test/cluster"
+	"github.com/syncsh/syncsh/scripts"
+)
+
+// confirm applies the change in the dialog, waits for its report, and closes the dialog.
+func (b *browser) confirm(verb, report string) {
+	b.t.Helper()
+	b.clickButton("change", verb)
+	b.awaitText("change-report", report)
+	b.clickButton("change", "Close")
+}
+
+// An operator cancels, revives and forgets jobs, and sees the ttls of a kv. Neither object can be edited.
+// A queue from before the method list still shows its jobs.
+func TestConsoleManagesJobs(t *testing.T) {
+	requireBrowser(t)
+	t.Parallel()
+	admin, login := startShop(t)
+	cluster.DeployBuiltins(t, admin, "queue", "kv")
+	old, _ := scripts.Get("pqueue.lua")
+	deployScript(t, admin, old.Name, strings.NewReplacer(":list(", ":no_list(", ":delayed(", ":no_delayed(", ":remove(", ":no_remove(").Replace(scripts.Standalone(old).Source))
+	must(admin.ExecLua(t.Context(), `
+		queue:configure({tries = 1})
+		for i = 1, 63 do queue:put({mail = i}) pqueue:put({mail = i}, 1) end
+		queue:fail(queue:reserve().receipt) queue:fail(queue:reserve().receipt) queue:reserve(600)
+		queue:add("remind", {key = '") --', delay = 7200})
+		kv:put("session", "ann", 630) kv:set("colour", "blue")`))
+	b := browseConsole(t, newConsole(t, admin), 1280, 720, false)
+
+	b.clickButton("rows", "data")
+	b.awaitText("rows", "key\tttl\tvalue\tcolour\t\"blue\"\tsession\t")
+	b.awaitTrue(`/^(10|[5-9]) min$/.test($("rows").rows[2].cells[1].textContent)`)
+	b.checkFitsWindow("ttl")
+	b.clickButton("rows", "session")
+	b.awaitText("value-kind", "expires in")
+	b.await(`import("/console/tools.js").then(m => m.traits)`)
+	if got := b.buttons("tools"); got != "" {
+		t.Errorf("a built-in object offers %v", got)
+	}
+
+	b.clickButton("objects", "queue")
+	b.awaitText("states", "ready 60reserved 1delayed 1dead 2")
+	b.clickButton("jobs", "Next")
+	b.awaitText("job-rows", "{mail = 63}")
+	b.clickButton("states", "delayed 1")
+	b.awaitText("job-rows", "remind")
+	b.clickButton("job-rows", "Cancel job")
+	b.awaitText("change-shown", "remind")
+	b.checkFitsWindow("cancel")
+	b.clickButton("change", "Cancel job")
+	b.clickButton("change", "Close")
+	b.clickButton("states", "dead 2")
+	b.awaitText("job-rows", "{mail = 1}")
+	b.checkFitsWindow("jobs")
+	for _, step := range [][2]string{{"Revive", "ready 61reserved 1delayed 0dead 1"}, {"Forget", "ready 61reserved 1delayed 0dead 0"}} {
+		b.clickButton("job-rows", step[0])
+		b.clickButton("change", step[0])
+		b.clickButton("change", "Close")
+		b.awaitText("states", step[1])
+	}
+
+	b.visit("jobs/pqueue")
+	b.awaitText("states", "ready 63reserved 0dead 0")
+	b.clickButton("jobs", "Next")
+	b.awaitText("job-rows", "{mail = 63}")
+	b.awaitText("jobs-hint", "too old")
+	b.checkNoConsoleErrors()
+
+	c := openConsole(t, login("read:queue", "call:queue.revive"))
+	if list, problem := requestView[jobList](t, c, consoleRequest{Op: "jobs", Name: "queue", State: stateDead}); fmt.Sprint(list.Actions) != "[revive]" {
+		t.Errorf("a user who may only revive: got %+v %s", list, problem)
+	}
+}
+
+// An operator reads why jobs died, pauses the queue, and revives and purges more jobs than one call handles.
+// No action reaches further than its dialog showed.
+func TestConsoleHandlesAFailingQueue(t *testing.T) {
+	requireBrowser(t)
+	t.Parallel()
+	for name, width := range map[string]int{"queue": 1280, "pqueue": 375} {
+		t.Run(name, func(t *testing.T) {
+			admin, _ := startShop(t)
+			cluster.DeployBuiltins(t, admin, name)
+			exec := func(code string) { must(admin.ExecLua(t.Context(), "local q = "+name+" "+code)) }
+			exec(`q:configure({dead = 5000, capacity = 5000})`)
+			for batch := range 4 {
+				exec(fmt.Sprintf(`for i = %d, %[1]d + 299 do
+					q:add({to = "customer" .. i .. "@example.com", subject = "Your order has been shipped"}, {key = "mail/" .. i})
+					local receipt = q:reserve().receipt
+					q:explain(receipt, "SMTPError: 550 <b>mailbox</b> unavailable")
+					q:give_up(receipt)
+				end`, 300*batch))
+			}
+			exec(`q:add("first", {key = "mail/7"})`)
+			b := browseConsole(t, newConsole(t, admin), width, 720, false)
+
+			b.clickButton("job-rows", "Cancel job")
+			b.awaitText("change-shown", "first")
+			exec(`q:ack(q:reserve().receipt) q:add("second", {key = "mail/7"})`)
+			b.confirm("Cancel job", "Nothing was changed: job")
+			b.awaitText("job-rows", "second")
+
+			b.clickButton("queue-actions", "Pause")
+			b.confirm("Pause", "Applied")
+			b.awaitText("paused", "paused")
+			b.clickButton("states", "dead 1,200")
+			b.awaitText("job-rows", "550 <b>mailbox</b> unavailable")
+			b.awaitTrue(`Math.abs(new Date($("job-rows").querySelector("[data-label=failed]").textContent) - Date.now()) < 7200e3`)
+			b.awaitTrue(`(([value, buttons]) => buttons.right <= innerWidth && (buttons.top >= value.bottom || buttons.left >= value.right - 1))
+				([...$("job-rows").rows[1].cells].slice(-2).map(cell => cell.getBoundingClientRect()))`)
+			b.checkFitsWindow(name + "-dead")
+			b.clickButton("queue-actions", "Revive all")
+			b.awaitText("change-title", "Revive 1,200 dead jobs")
+			b.confirm("Revive all", "Revived 1,199 jobs. 1 job is dead.") // its key is taken
+			b.awaitText("states", "ready 1,200")
+			b.clickButton("queue-actions", "Revive all")
+			b.confirm("Revive all", "Nothing was changed")
+			b.clickButton("job-rows", "Revive")
+			b.confirm("Revive", "Nothing was changed")
+
+			b.clickButton("states", "ready 1,200")
+			b.clickButton("job-rows", "Cancel job")
+			b.confirm("Cancel job", "Applied")
+			b.awaitText("states", "ready 1,199")
+			b.clickButton("queue-actions", "Purge")
+			b.awaitText("change-title", "Purge 1,199 ready jobs")
+			b.checkFitsWindow(name + "-purge")
+			b.eval(`$("apply").click(); $("change").close()`)
+			b.awaitText("out", "Purged 1,000 jobs. 199 jobs are ready.")
+			b.awaitText("states", "ready 199")
+			b.clickButton("queue-actions", "Purge")
+			exec(`q:add("late")`)
+			b.confirm("Purge", "Purged 199 jobs. 1 job is ready.")
+			b.awaitText("job-rows", "late")
+			b.clickButton("queue-actions", "Resume")
+			b.confirm("Resume", "Applied")
+			b.awaitTrue(`$("paused").hidden`)
+			b.checkNoConsoleErrors()
+		})
+	}
+}
