@@ -54,6 +54,31 @@ func TestCallBeyondTheCap(t *testing.T) {
 	r.mustExec(updateAllRows)
 }
 
+// Moving or deleting a table takes more memory than reading it. That limits only calls beyond the default allowance.
+func TestMovesCountAgainstTheCap(t *testing.T) {
+	for _, move := range []string{
+		`for i = 1, n do list[i] = nil end`,
+		`for i = 1, n, 2 do list[i], list[i + 1] = list[i + 1], list[i] end`,
+		`local kept = {} for i = 1, n do kept[i] = list[i] end data.list = kept`,
+	} {
+		r := newRowsRig(t, MachineVersion)
+		r.mustExec(`for i = 1, 800 do data.list[i] = {} end`)
+		r.callMany(60, "data", "add", func(int) []any { return []any{100} })
+		chunk := "local list, n = data.list, ... " + move
+		// The real limits would need a state of 64 MiB.
+		r.m.limits.reachSafe, r.m.limits.reachMax = smallCallBytes/4, smallCallBytes
+		r.mustRefuse(command.AppendExec(nil, chunk, args(800)), errRelink.text)
+		for n, want := range map[int]command.Code{400: command.CodeOK, 800: command.CodeBudget} {
+			_, predicted, err := command.DecodeDryRun(r.query(command.AppendExecQuery(nil, command.ExecDryRun, chunk, args(n))).Values)
+			if err != nil || predicted.Code != want {
+				t.Errorf("%s is previewed for %d as %s, %v; want the code %v", move, n, show(predicted), err, want)
+			}
+		}
+		r.m.limits.reachSafe = smallCallBytes
+		r.expect("within the default allowance", r.exec(chunk, 800), "")
+	}
+}
+
 const appendOrders = `for i = 1, 100 do
   table.insert(data.list, {id = i, customer = {name = "user" .. i, city = "Berlin"}, lines = {{sku = "a", count = 2}, {sku = "b", count = 1}}})
 end`

@@ -129,14 +129,14 @@ func (s *packedStress) fillTo(percent int64) {
 // raiseCallBytes follows the advice of the record limit as far as the setting goes. The node must survive the largest calls.
 func (s *packedStress) raiseCallBytes() {
 	refuse := func(statement, advice string) {
-		out, _ := s.command("exec", "for key, row in pairs(accounts.rows) do "+statement+" end").CombinedOutput()
+		out, _ := s.command("exec", "local n = 0 for key, row in pairs(accounts.rows) do n = n + 1 "+statement+" end").CombinedOutput()
 		if !strings.Contains(string(out), advice) {
 			s.t.Fatalf("%q for each row: got %s, want the advice to %s", statement, out, advice)
 		}
 	}
 	refuse("row.cents = 0", "raise the setting call_bytes")
 	s.syncsh("settings", "call_bytes", fmt.Sprint(1<<30))
-	for _, statement := range []string{"row.cents = 0", "accounts.rows[key] = nil", "local _ = row.cents"} {
+	for _, statement := range []string{"row.cents = 0", "accounts.rows[key] = nil if n == 208000 then break end", "local _ = row.cents"} {
 		refuse(statement, "give the voters more memory")
 	}
 	s.syncsh("settings", "call_bytes", fmt.Sprint(packedMemoryCap/16))
