@@ -156,6 +156,7 @@ const (
 	tracedInstructionBytes = 192 // including the vm's two copies
 	tracedCallBytes        = 1024
 	traceRowBytes          = 128 // without its text
+	usualTextBytes         = 160
 	lineCostBytes          = 160
 	referenceBytes         = 16
 )
@@ -186,7 +187,11 @@ func (t *lineTracer) checkBudget() {
 
 // borrow makes sure that the node has lent t its own memory, and some more bytes.
 func (t *lineTracer) borrow(more int) {
-	needed := t.fixedBytes + cap(t.calls)*tracedCallBytes + cap(t.rows)*traceRowBytes + t.textBytes + more
+	needed := cap(t.rows)*traceRowBytes + t.textBytes
+	if t.work > yieldWork { // long traces that grew side by side could keep each other from finishing
+		needed = max(needed, t.heldMax()*(traceRowBytes+usualTextBytes))
+	}
+	needed += t.fixedBytes + cap(t.calls)*tracedCallBytes + more
 	if t.lend != nil && needed > t.borrowed {
 		n := max(needed-t.borrowed, sliceBytes)
 		t.borrowed += n
