@@ -183,6 +183,9 @@ func TestLanguageServer(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	if err := os.CopyFS(filepath.Join(dir, "blog"), os.DirFS("../../examples/blog")); err != nil { // it uses indexes
+		t.Fatal(err)
+	}
 	out, err := exec.Command(program, "--check="+dir, "--checklevel=Hint", "--logpath="+t.TempDir()).CombinedOutput()
 	if err != nil {
 		t.Errorf("%v\n%s", err, out)
