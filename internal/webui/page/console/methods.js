@@ -16,14 +16,19 @@ export const methodsView = {
   enter(before) {
     if (urlOf(before) !== urlOf(place)) $("form").replaceChildren();
   },
-  show({doc, methods, form}) {
+  show({doc, methods, form, indexes = []}) {
     const {object} = place;
     patch($("method-list"), methods.map(m => ({...m, object, chosen: m.name === form?.name})), m =>
       make("button", {"aria-pressed": String(m.chosen), onclick: () => go({view: "methods", object, method: m.name})}, m.name, m.isQuery ? make("small", {}, "query") : ""));
     const hint = !methods.length ? "This object has no methods that run in the cluster." : place.method ? `There is no method ${place.method}.` : "Choose a method.";
-    patch($("form"), [{object, form, doc, hint}], () => form ? buildForm(object, form) : make("div", {}, buildDoc(doc), make("p", {class: "dim"}, hint)));
+    patch($("form"), [{object, form, doc, indexes, hint}], () => form ? buildForm(object, form) : make("div", {}, buildDoc(doc), ...indexes.map(buildIndex), make("p", {class: "dim"}, hint)));
   },
 };
+
+/** @param {string} text */
+function buildIndex(text) {
+  return make("p", {class: "mono"}, text);
+}
 
 // buildDoc shows a comment's paragraphs, `code` and **bold** text. Of a link it shows only the text.
 function buildDoc(text) {

@@ -1,0 +1,19 @@
+package page
+
+import (
+	"context"
+
+	"github.com/syncsh/syncsh/internal/api"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/wire"
+)
+
+// indexes describes each of an object's declared indexes.
+func (c *Console) indexes(ctx context.Context, d *command.Description, object string) (texts []string, err error) {
+	query := func(q []byte) (command.Result, error) { return c.client.Exec(ctx, wire.OpQuery, wire.Stale, q) }
+	list, err := api.Indexes(query, d, object)
+	for _, ix := range list {
+		texts = append(texts, ix.String())
+	}
+	return texts, err
+}
