@@ -26,6 +26,8 @@ import (
 //	leave LEASE TOKEN    the driver has stopped working, and is about to release the lease
 //	finish LEASE TOKEN   the driver has completed a job, and is about to acknowledge it
 //	fail LEASE TOKEN     the driver is about to report that a job has failed
+//	snooze LEASE TOKEN   the driver is about to snooze a job
+//	give-up LEASE TOKEN  the driver is about to give up a job
 //	added LEASE 0 TIME   its call of add with that key, which it began at TIME, has succeeded
 //	due LEASE 0 TIME     it starts a job that was added to run at TIME
 //
@@ -63,6 +65,8 @@ import (
 // The test logs these records:
 //
 //	put JOB          it has added a job to the queue
+//	resume JOB       it is about to resume the queue, to which it has added the job during a pause
+//	dead JOB 0 TEXT  at the end, the job is a dead letter with this error
 //	last-add         the drivers are to add no more keyed jobs
 //	emit - N         it has emitted the Nth "tick" event
 //	fault KIND MS    a fault has just ended, after MS milliseconds
@@ -135,7 +139,7 @@ func (h *history) recordsOf(kind, driver string) (out []record) {
 type tenure struct {
 	enter record
 	// end is the first record that shows that the client no longer holds the lease. Its kind is
-	// "lost", "leave", "finish" or "fail". It is the zero value if there is no such record.
+	// "lost", "leave", "finish", "fail", "snooze" or "give-up". It is the zero value if there is none.
 	end record
 }
 
@@ -153,7 +157,7 @@ func (h *history) tenures() map[string][]*tenure {
 		case "enter":
 			open[k] = &tenure{enter: r}
 			all[r.subject] = append(all[r.subject], open[k])
-		case "lost", "leave", "finish", "fail":
+		case "lost", "leave", "finish", "fail", "snooze", "give-up":
 			if t := open[k]; t != nil {
 				t.end = r
 				delete(open, k)
@@ -185,10 +189,12 @@ func (h *history) check() []violation {
 	}
 	for _, driver := range h.drivers {
 		h.checkKeyedJobs(driver, tenures)
+		h.checkDeadLetters(driver, hadFault)
 		h.checkEvents(driver)
 		h.checkWatch(driver)
 		h.checkProgress(driver, hadFault)
 	}
+	h.checkPauses(tenures)
 	h.checkWrites()
 	h.checkFreshness()
 	h.checkCancelledHolds(hadFault)
@@ -242,7 +248,8 @@ func (h *history) checkHolders(lease string, tenures []*tenure, hadFault faultFi
 }
 
 func (h *history) checkJob(put record, runs []*tenure, hadFault faultFinder) {
-	if !slices.ContainsFunc(runs, func(t *tenure) bool { return t.end.kind == "finish" }) {
+	isFinal := func(t *tenure) bool { return t.end.kind == "finish" || t.end.kind == "give-up" }
+	if !slices.ContainsFunc(runs, isFinal) {
 		h.report("jobs", "all", "%s was never finished", put.subject)
 	}
 	last, tries := &tenure{enter: put, end: record{kind: "fail"}}, 0
@@ -250,12 +257,17 @@ func (h *history) checkJob(put record, runs []*tenure, hadFault faultFinder) {
 		try, _ := strconv.Atoi(run.enter.text)
 		expired := run.enter.at.Sub(last.enter.at) > helperTTL/3 && hadFault(anyFault, last.enter.driver, last.enter.at, run.enter.at)
 		switch {
-		case last.end.kind == "finish" && !expired:
+		case isFinal(last) && !expired:
 			h.report("jobs", last.enter.driver, "finished %s at %v, and it ran again at %v although no reservation can have been lost", put.subject, last.end.at, run.enter.at)
+		case last.end.kind == "snooze" && run.enter.at.Sub(last.end.at) < snoozeDelay/2 && !expired: // the log clock may lag
+			h.report("early", last.enter.driver, "snoozed %s at %v, and it ran again at %v", put.subject, last.end.at, run.enter.at)
 		case h.checkAttemptNumbers && try != tries+1 && !expired:
 			h.report("jobs", "all", "%s has try %d after try %d at %v, although no reservation can have been lost", put.subject, try, tries, run.enter.at)
 		}
 		last, tries = run, try
+		if run.end.kind == "snooze" {
+			tries--
+		}
 	}
 }
 
@@ -394,8 +406,9 @@ func (h *history) checkProgress(driver string, hadFault faultFinder) {
 func (h *history) summary() string {
 	text := fmt.Sprintf("%d jobs, %d events, %d periods with faults", len(h.recordsOf("put", "")), len(h.recordsOf("emit", "")), len(h.recordsOf("fault", "")))
 	for _, d := range h.drivers {
-		text += fmt.Sprintf("\n%-8s %4d leases, %3d keyed jobs added, %3d jobs finished, %3d notifications of loss, %3d periods without CPU",
-			d, len(h.recordsOf("enter", d)), len(h.recordsOf("added", d)), len(h.recordsOf("finish", d)), len(h.recordsOf("lost", d)), len(h.recordsOf("starved", d)))
+		text += fmt.Sprintf("\n%-8s %4d leases, %3d keyed jobs added, %3d jobs finished, %2d snoozed, %2d given up, %3d notifications of loss, %3d periods without CPU",
+			d, len(h.recordsOf("enter", d)), len(h.recordsOf("added", d)), len(h.recordsOf("finish", d)),
+			len(h.recordsOf("snooze", d)), len(h.recordsOf("give-up", d)), len(h.recordsOf("lost", d)), len(h.recordsOf("starved", d)))
 	}
 	return text
 }
@@ -430,6 +443,13 @@ a 10.1 added job-a-1 0 10
 a 11 due job-a-1 0 10.5
 a 11 enter job-a-1 3 1
 a 12 finish job-a-1 3
+test 12 put job-5 0
+test 13 resume job-5 0
+a 13.1 enter job-5 4 1
+a 13.2 snooze job-5 4
+a 13.8 enter job-5 5 1
+a 13.9 give-up job-5 5
+a 30 dead job-5 0 hopeless
 test 19 last-add - 0
 test 1 emit - 1
 test 2 emit - 2
@@ -479,6 +499,12 @@ a 22 exit - 0`
 		{"keyed", "a 12 finish job-a-1", "a 12 fail job-a-1"},
 		{"", "test 19 last-add - 0", "test 19 last-add - 0\na 19.1 added job-a-2 0 18.9"},
 		{"progress", "a 10.1 added job-a-1 0 10\n", ""},
+		{"early", "test 13 resume", "test 13.5 resume"},
+		{"early", "a 13.8 enter", "a 13.3 enter"},
+		{"jobs", "job-5 5 1", "job-5 5 2"},
+		{"jobs", "give-up job-5 5", "give-up job-5 5\na 14 enter job-5 6 2"},
+		{"dead", "dead job-5", "dead job-6"},
+		{"dead progress", " hopeless", ""},
 		{"events", "tick 2", "tick 1"},
 		{"events", "a 2 event tick 2\n", ""},
 		{"mirror", "pair 1 -1", "pair 1 0"},

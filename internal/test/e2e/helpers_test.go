@@ -77,7 +77,8 @@ var liveDrivers = []string{"python", "asyncio", "go", "ts"}
 // Each driver also has work that it never restarts, and that must outlast every fault: it consumes
 // the queue "jobs_NAME", waits for the lock "gate-NAME" and watches a counter. And it makes numbered
 // writes, linearizable queries and new subscriptions, and cancels waits for locks. It also adds
-// keyed and delayed jobs to its queue; see helpers_keyed_test.go.
+// keyed and delayed jobs to its queue; see helpers_keyed_test.go. That queue is often paused, and has
+// jobs to snooze and to give up; see helpers_failing_test.go.
 //
 // Meanwhile the test itself checks HTTP, the command line and deploys; see helpers_requests_test.go.
 // The drivers are never idle, so another cluster has clients whose sessions expire before a failover.
@@ -120,17 +121,20 @@ func (r *helperRun) runRounds(round func(*rand.Rand)) {
 	stopLoad := inBackground(r.t, r.checkRequests, r.produceJobs)
 	r.awaitWorking("the start", recoveryTimeout)
 	stopKeyedJobs := r.startKeyedJobs()
+	stopPauses := inBackground(r.t, r.pauseQueues)
 	time.Sleep(2 * pace()) // the drivers return to their gates
 	random := rand.New(rand.NewPCG(r.seed, 2))
 	for range *helpersRounds {
 		round(random)
 	}
+	stopPauses()
 	r.awaitWorking("the last fault", recoveryTimeout)
 	stopKeyedJobs()
 	stopLoad()
 	stopTicks()
 	r.drainAndStopDrivers()
 	r.recordFinalState()
+	r.recordDeadLetters()
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -309,6 +313,9 @@ func (r *helperRun) startDrivers() {
 	if _, err := os.Stat(filepath.Join(tree, "internal/server/watch")); err == nil {
 		sources = append(sources, "helpers_live.go")
 		r.history.liveQueryDrivers = slices.DeleteFunc(slices.Clone(r.history.drivers), func(name string) bool { return !slices.Contains(liveDrivers, name) })
+	}
+	if *helpersClients == "" {
+		sources = append(sources, "helpers_failing.go")
 	}
 	build := []string{"go", "build", "-buildvcs=false", "-o", filepath.Join(r.workDir, "driver")}
 	for _, name := range sources {

@@ -28,6 +28,10 @@ var (
 
 	startMirrors = func() {}
 	startLive    = func() {}
+	giveUp       func(error) error
+	snooze       func(time.Duration) error
+
+	snoozed = map[string]bool{} // only the worker of the driver's own queue uses it
 
 	ctx, stop = context.WithCancel(context.Background())
 )
@@ -104,10 +108,12 @@ func consume(random *rand.Rand) error {
 
 func process(held context.Context, job client.Job) error {
 	var value struct {
-		N       any     `json:"n"`
-		Seconds float64 `json:"seconds"`
-		Fails   bool    `json:"fails"`
-		Due     float64 `json:"due"`
+		N        any     `json:"n"`
+		Seconds  float64 `json:"seconds"`
+		Fails    bool    `json:"fails"`
+		Due      float64 `json:"due"`
+		Snooze   float64 `json:"snooze"`
+		Hopeless bool    `json:"hopeless"`
 	}
 	if err := job.Scan(&value); err != nil {
 		log.Fatal(err)
@@ -124,6 +130,15 @@ func process(held context.Context, job client.Job) error {
 	if held.Err() != nil || value.Fails && job.Tries == 1 {
 		record("fail", lease, job.Receipt)
 		return errors.New("failed")
+	}
+	if value.Hopeless {
+		record("give-up", lease, job.Receipt)
+		return giveUp(errors.New("hopeless"))
+	}
+	if value.Snooze > 0 && !snoozed[lease] {
+		snoozed[lease] = true
+		record("snooze", lease, job.Receipt)
+		return snooze(time.Duration(value.Snooze * float64(time.Second)))
 	}
 	record("finish", lease, job.Receipt)
 	return nil

@@ -85,6 +85,8 @@ timed("call", function() counter:inc() end)
 timed("migrating", function() rows:add() end)
 timed("wait", function() assert(not lock:hold("taken", name, ttl, nil, 1)) end)
 
+local snoozed = {}
+
 local function process(value, job)
   local lease = "job-" .. value.n
   if value.due then
@@ -103,6 +105,15 @@ local function process(value, job)
   if job.lost then
     record("lost", lease, job.receipt)
     return                                   -- the job must be delivered again nevertheless
+  end
+  if value.hopeless then
+    record("give-up", lease, job.receipt)
+    return job:give_up("hopeless")
+  end
+  if value.snooze and not snoozed[lease] then
+    snoozed[lease] = true
+    record("snooze", lease, job.receipt)
+    return job:snooze(value.snooze)
   end
   local fails = value.fails and job.tries == 1
   record(fails and "fail" or "finish", lease, job.receipt)

@@ -18,6 +18,7 @@ random.seed(os.environ["SEED"])
 cluster = Cluster()
 numbers = itertools.count(1)
 adds = itertools.count(1)
+snoozed = set()
 PING = f"ping-{NAME}"
 USERS = f"{NAME}-a", f"{NAME}-b"
 HOLDERS = {
@@ -59,20 +60,33 @@ def holding(lease, held, waited):
 
 
 def working(job):
-    """Yields the pauses of a worker, and raises ValueError if the job fails."""
+    """Yields the pauses of a worker."""
     lease, by = f"job-{job.value['n']}", time.monotonic() + job.value["seconds"]
     if "due" in job.value:
         record("due", lease, 0, job.value["due"])
     record("enter", lease, job.receipt, job.tries)
     while time.monotonic() < by and not job.lost:
         yield 0.02
+
+
+def outcome(job):
+    """Records how a job ends, and returns the method to call for that, if any. Raises ValueError if the job fails."""
+    lease = f"job-{job.value['n']}"
     if job.lost:
         record("lost", lease, job.receipt)
-        return  # the job must be delivered again nevertheless
+        return None  # the job must be delivered again nevertheless
     if job.value["fails"] and job.tries == 1:
         record("fail", lease, job.receipt)
         raise ValueError
+    if "hopeless" in job.value:
+        record("give-up", lease, job.receipt)
+        return "give_up", "hopeless"
+    if "snooze" in job.value and lease not in snoozed:
+        snoozed.add(lease)
+        record("snooze", lease, job.receipt)
+        return "snooze", job.value["snooze"]
     record("finish", lease, job.receipt)
+    return None
 
 
 def read_pair(mirror):
@@ -146,6 +160,8 @@ def with_threads(events, ticks, mirrors, live):
         with contextlib.suppress(ValueError), job:
             for pause in working(job):
                 time.sleep(pause)
+            if call := outcome(job):
+                getattr(job, call[0])(call[1])
 
     def consume(_):
         for job in Queue(cluster).consume(seconds=TTL, delay=0.1, timeout=1):
@@ -248,6 +264,8 @@ async def with_tasks(events, ticks, mirrors, live):
             async with job:
                 for pause in working(job):
                     await asyncio.sleep(pause)
+                if call := outcome(job):
+                    await getattr(job, "a" + call[0])(call[1])
 
     async def cancel(task):
         task.cancel()

@@ -52,14 +52,28 @@ function holder(lease: string, seconds: (waited: number) => number): Promise<voi
   });
 }
 
+// Earlier releases lack these methods of a job.
+interface Failing { giveUp(error: string): Promise<void>; snooze(delay: number): Promise<void> }
+const snoozed = new Set<string>();
+
 function consume(queue: Queue, signal: AbortSignal): Promise<void> {
   return queue.consume(async (job) => {
-    const value = job.value as { n: number | string; seconds: number; fails: boolean; due?: number }, lease = `job-${value.n}`;
+    const value = job.value as { n: number | string; seconds: number; fails: boolean; due?: number; snooze?: number; hopeless?: boolean };
+    const lease = `job-${value.n}`;
     if (value.due) record("due", lease, 0, value.due);
     await keep(lease, job.receipt, job.signal, value.seconds, job.tries);
     if (job.signal.aborted) {
       record("lost", lease, job.receipt); // after a pause, reading job.signal may be what notices it
       return; // the job must be delivered again nevertheless
+    }
+    if (value.hopeless) {
+      record("give-up", lease, job.receipt);
+      return (job as unknown as Failing).giveUp("hopeless");
+    }
+    if (value.snooze && !snoozed.has(lease)) {
+      snoozed.add(lease);
+      record("snooze", lease, job.receipt);
+      return (job as unknown as Failing).snooze(value.snooze);
     }
     const fails = value.fails && job.tries === 1;
     record(fails ? "fail" : "finish", lease, job.receipt);
