@@ -10,22 +10,23 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// ordersByHand keeps an index in a second table.
+// ordersByHand keeps two indexes in further tables. Its change updates only the one that needs it.
 const ordersByHand = `local O = object "orders"
-function O:init() self.rows, self.by_customer = {}, {} end
+function O:init() self.rows, self.by_customer, self.by_expiry = {}, {}, {} end
 local function reindex(self, order, id)
-  self.by_customer[order.customer .. "\0" .. string.format("%012d", order.created) .. order.id] = id
+  self.by_customer[order.customer .. "\0" .. order.id] = id
+  self.by_expiry[string.format("%012d", order.expires) .. order.id] = id
 end
 function O.replicated:put(id, customer)
   if self.rows[id] then reindex(self, self.rows[id], nil) end
-  self.rows[id] = {id = id, customer = customer, cents = 100, created = index()}
+  self.rows[id] = {id = id, customer = customer, cents = 100, expires = index()}
   reindex(self, self.rows[id], id)
 end
 function O.replicated:change(id, customer)
   local order = self.rows[id]
-  reindex(self, order, nil)
+  self.by_customer[order.customer .. "\0" .. id] = nil
   order.customer = customer
-  reindex(self, order, id)
+  self.by_customer[customer .. "\0" .. id] = id
 end
 function O.replicated:page(_, customer)
   local orders = {}
@@ -36,9 +37,9 @@ function O.replicated:page(_, customer)
   return orders
 end`
 
-const ordersDeclared = `local O = object("orders", {indexes = {rows = {by_customer = {"customer", "created"}}}})
+const ordersDeclared = `local O = object("orders", {indexes = {rows = {by_customer = {"customer"}, by_expiry = {"expires"}}}})
 function O:init() self.rows = {} end
-function O.replicated:put(id, customer) self.rows[id] = {id = id, customer = customer, cents = 100, created = index()} end
+function O.replicated:put(id, customer) self.rows[id] = {id = id, customer = customer, cents = 100, expires = index()} end
 function O.replicated:change(id, customer) self.rows[id].customer = customer end
 function O.replicated:page(_, customer)
   return table.with_index(self, "by_customer"):where(customer):page{limit = 20, reverse = true}
@@ -47,7 +48,7 @@ end`
 // BenchmarkIndexes reports the time of a call with a declared index, as a ratio to one that is kept by hand. The two
 // take turns with the same entries, and the median discounts the other load of the host.
 func BenchmarkIndexes(b *testing.B) {
-	const rows, customers, batch = 50_000, 997, 100
+	const rows, customers, batch = 50_000, 997, 50
 	for _, method := range []string{"put", "change", "page"} {
 		b.Run(method, func(b *testing.B) {
 			byHand, declared := newRig(b), newRig(b)
