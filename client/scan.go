@@ -83,12 +83,14 @@ func (s *scanner) scan(v any, dst reflect.Value) error {
 
 func scanNumber(f float64, dst reflect.Value) error {
 	whole := math.Trunc(f) == f
+	fitsInt64 := whole && f >= -1<<63 && f < 1<<63
+	fitsUint64 := whole && f >= 0 && f < 1<<64
 	switch {
 	case dst.CanFloat() && !dst.OverflowFloat(f):
 		dst.SetFloat(f)
-	case dst.CanInt() && whole && f >= -1<<63 && f < 1<<63 && !dst.OverflowInt(int64(f)):
+	case dst.CanInt() && fitsInt64 && !dst.OverflowInt(int64(f)):
 		dst.SetInt(int64(f))
-	case dst.CanUint() && whole && f >= 0 && f < 1<<64 && !dst.OverflowUint(uint64(f)):
+	case dst.CanUint() && fitsUint64 && !dst.OverflowUint(uint64(f)):
 		dst.SetUint(uint64(f))
 	default:
 		return fmt.Errorf("can't store the number %v in a %s", f, dst.Type())

@@ -91,7 +91,8 @@ func (l *layout) addFields(t reflect.Type, path []int, outer []reflect.Type) {
 // a pointer. The tag "json" may have options for other packages.
 func warnOfTag(t reflect.Type, f reflect.StructField, inner reflect.Type) {
 	for _, option := range strings.Split(f.Tag.Get("syncsh"), ",")[1:] {
-		if option != "" && option != "omitempty" && option != "omitzero" && (option != "seconds" || inner != durationType) {
+		omits := option == "omitempty" || option == "omitzero"
+		if option != "" && !omits && (option != "seconds" || inner != durationType) {
 			typeWarner.warn("the option %q of the field %s is ignored: expected omitempty, or seconds on a time.Duration (in %v)", option, f.Name, t)
 		}
 	}

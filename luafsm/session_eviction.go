@@ -228,7 +228,9 @@ func (m *Machine) trimSessions(inUse uint64) {
 // a session that was not used in this second.
 func (m *Machine) victimForSize(inUse uint64) indexed {
 	unfair := m.limits.has(quirkOwnSessionsEvicted)
-	if own := m.leastRecentOwn(0); inUse != 0 && own.key != "" && own.used < m.seconds() && own.id != inUse && (unfair || m.isLarge(inUse)) {
+	own := m.leastRecentOwn(0)
+	hasIdleOther := inUse != 0 && own.key != "" && own.used < m.seconds() && own.id != inUse
+	if hasIdleOther && (unfair || m.isLarge(inUse)) {
 		return own
 	}
 	if unfair {

@@ -20,7 +20,8 @@ func sameInit(a, b *method) bool {
 func sameCode(a, b *lua.FunctionProto) bool {
 	return slices.Equal(a.Code, b.Code) && slices.EqualFunc(a.FunctionPrototypes, b.FunctionPrototypes, sameCode) &&
 		slices.EqualFunc(a.Constants, b.Constants, func(v, w lua.LValue) bool {
-			return v == w || isMissing(v) && isMissing(w) || v.Type() == lua.LTUserData && w.Type() == lua.LTUserData // userdata constants hold positions
+			bothPositions := v.Type() == lua.LTUserData && w.Type() == lua.LTUserData // userdata constants hold positions
+			return v == w || isMissing(v) && isMissing(w) || bothPositions
 		})
 }
 

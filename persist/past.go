@@ -313,8 +313,9 @@ func (r *replay) resume(i int, each func() error) error {
 			// Copy the payload: the entries alias it, and the buffer is reused.
 			err = r.record(i, bytes.Clone(rec[recordHeadBytes:][:h.length]))
 		}
+		unreadableTail := last && !ok
 		switch {
-		case last && !ok && !r.follows && (!blank || r.provesEnd):
+		case unreadableTail && !r.follows && (!blank || r.provesEnd):
 			return r.checkEnd(f, i)
 		case last && (!ok || err != nil): // a write is in progress, or a new segment has been started
 			return nil

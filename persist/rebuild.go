@@ -359,7 +359,8 @@ func (b *builder) moveAway() error {
 		}
 	}
 	names = slices.DeleteFunc(names, func(n string) bool {
-		return n == IdentityFile || n == lockName || n == buildingDir || n == "lost+found" || strings.HasPrefix(n, replacedPrefix)
+		reserved := n == IdentityFile || n == lockName || n == buildingDir || n == "lost+found"
+		return reserved || strings.HasPrefix(n, replacedPrefix)
 	})
 	if err := b.move(b.dir, b.replaced, names...); err != nil {
 		return err

@@ -201,8 +201,8 @@ func parseHeadIn(b []byte, at place, room int64) (h recordHead, headSum uint32, 
 	}
 	// Check the bounds before the checksum: they are cheap and reject nearly all
 	// non-headers.
-	if b[recordHeadBytes-1] != writtenMark || h.length == 0 || recordBytes(int(h.length)) > room ||
-		h.synced < segmentHeadBytes || h.synced > at.offset {
+	badFrame := b[recordHeadBytes-1] != writtenMark || h.length == 0 || recordBytes(int(h.length)) > room
+	if badFrame || h.synced < segmentHeadBytes || h.synced > at.offset {
 		return h, 0, false
 	}
 	headSum = binary.LittleEndian.Uint32(b[4:])

@@ -222,7 +222,9 @@ func (r *Raft) handleVote(m *Message) {
 		r.send(reply)
 		return
 	}
-	grant := upToDate && m.Term == r.term && (r.vote == m.From || r.vote == 0 && r.leader == 0) && !r.Untrusted() &&
+	voteFree := r.vote == m.From || r.vote == 0 && r.leader == 0
+	eligible := upToDate && m.Term == r.term && voteFree
+	grant := eligible && !r.Untrusted() &&
 		(m.Transfer || !r.promising()) // a lease granted to the old leader still applies in a higher term
 	if grant {
 		if r.vote == 0 {

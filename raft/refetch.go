@@ -86,7 +86,8 @@ func (r *Raft) wanted(p *progress, i Index) {
 // beginRefetch starts the transfer that a follower requested, once a recent enough snapshot
 // exists.
 func (r *Raft) beginRefetch(p *progress) {
-	if p.wants != 0 && p.state != snapshotting && p.transfer.meta.Index < p.wants && r.snapshot.Index >= p.wants && r.alive(p) {
+	awaitsTransfer := p.wants != 0 && p.state != snapshotting && p.transfer.meta.Index < p.wants
+	if awaitsTransfer && r.snapshot.Index >= p.wants && r.alive(p) {
 		p.transfer = transfer{meta: r.snapshot}
 	}
 }

@@ -47,7 +47,8 @@ one interval. docs/MONITORING.md explains each column.`,
 			return usage("--interval %v: must be at least %v", interval, topIntervalMin)
 		}
 		return f.with(cmd, func(ctx context.Context, c *client.Client) error {
-			if !once && !f.json && tty.Is(os.Stdin) && tty.Is(os.Stdout) && os.Getenv("TERM") != "dumb" {
+			wantsLive := !once && !f.json
+			if wantsLive && tty.Is(os.Stdin) && tty.Is(os.Stdout) && os.Getenv("TERM") != "dumb" {
 				return topLive(ctx, c, interval)
 			}
 			v, err := top.Once(ctx, c, interval)

@@ -206,7 +206,8 @@ func (t *terminal) Do(line []rune, pos int) ([][]rune, int) {
 
 // OnChange implements readline.Listener: it is called after each key.
 func (t *terminal) OnChange(line []rune, pos int, key rune) (newLine []rune, newPos int, ok bool) {
-	if t.rl.Operation.IsSearchMode() && (key >= ' ' || key == readline.CharBckSearch || key == readline.CharFwdSearch || key == readline.CharCtrlH) {
+	editsSearch := key >= ' ' || key == readline.CharBckSearch || key == readline.CharFwdSearch || key == readline.CharCtrlH
+	if t.rl.Operation.IsSearchMode() && editsSearch {
 		return nil, 0, false // leave the line unchanged during a history search
 	}
 	text, replaced := t.history.found()

@@ -60,7 +60,8 @@ func PlaceOf(err error, input string, d *command.Description) string {
 	}
 	number, nerr := strconv.Atoi(m[2])
 	lines := strings.Split(source, "\n")
-	if nerr != nil || number < 1 || number > len(lines) || lines[number-1] == "" || len(lines[number-1]) > placeColumnsMax {
+	noSuchLine := nerr != nil || number < 1 || number > len(lines)
+	if noSuchLine || lines[number-1] == "" || len(lines[number-1]) > placeColumnsMax {
 		return ""
 	}
 	line := lines[number-1]

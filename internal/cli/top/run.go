@@ -60,7 +60,8 @@ func Live(ctx context.Context, s Source, screen *tty.Screen, interval time.Durat
 		case <-ctx.Done():
 			return nil
 		case key, ok := <-shown.keys:
-			if !ok || key == 'q' || key == 'Q' || key == tty.CtrlC || key == tty.CtrlD {
+			quits := key == 'q' || key == 'Q' || key == tty.CtrlC || key == tty.CtrlD
+			if !ok || quits {
 				return nil
 			}
 		case <-screen.Resized():

@@ -80,7 +80,8 @@ func cover(s string, with byte) string {
 // position of a syntax error. It returns "" if it recognises none.
 func SignHint(source string, line, column int) string {
 	lines := strings.Split(source, "\n")
-	if line < 1 || line > len(lines) || column < 1 || column > len(lines[line-1]) || len(lines[line-1]) >= hintBytesMax {
+	noSuchLine := line < 1 || line > len(lines)
+	if noSuchLine || column < 1 || column > len(lines[line-1]) || len(lines[line-1]) >= hintBytesMax {
 		return ""
 	}
 	code := lastLines(lines[:line])
@@ -199,7 +200,9 @@ func wordHint(lines []string) string {
 }
 
 func isWord(c byte) bool {
-	return c == '_' || c >= '0' && c <= '9' || c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z'
+	digit := c >= '0' && c <= '9'
+	letter := c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z'
+	return c == '_' || digit || letter
 }
 
 func elseIfHint(tokens []ast.Token) string {

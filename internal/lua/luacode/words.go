@@ -6,6 +6,8 @@ import "strings"
 // and comments. It is much faster than Tokens.
 func Words(source string) func(yield func(string) bool) {
 	return strings.FieldsFuncSeq(source, func(r rune) bool {
-		return r != '_' && (r < '0' || r > '9') && (r < 'a' || r > 'z') && (r < 'A' || r > 'Z')
+		digit := r >= '0' && r <= '9'
+		letter := (r >= 'a' && r <= 'z') || (r >= 'A' && r <= 'Z')
+		return r != '_' && !digit && !letter
 	})
 }

@@ -163,5 +163,6 @@ func isSpace(c byte) bool { return c == ' ' || '\t' <= c && c <= '\r' }
 func isDigit(c byte) bool { return '0' <= c && c <= '9' }
 
 func isWord(c byte) bool {
-	return c == '_' || 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || isDigit(c)
+	letter := 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z'
+	return c == '_' || letter || isDigit(c)
 }

@@ -127,7 +127,8 @@ func erased(c *column, old cells) cells {
 	gone := cells{}
 	for r, v := range old {
 		now := c.after[r]
-		if now == nil || flattened || uniform && (now == lua.LNumber(0) || now == lua.LString("")) {
+		blanked := uniform && (now == lua.LNumber(0) || now == lua.LString(""))
+		if now == nil || flattened || blanked {
 			gone[r] = v
 		}
 	}

@@ -69,7 +69,9 @@ func (r *Replica) submitMember(t Ticket, payload []byte) {
 		target = r.pilot.voters
 	}
 	was, now := len(before.Voters()), len(r.Configuration().Voters())
-	if target != 0 && (now > was && now > target || now < was && now < target) {
+	grewPast := now > was && now > target
+	shrankPast := now < was && now < target
+	if target != 0 && (grewPast || shrankPast) {
 		r.setTarget(now)
 	}
 }

@@ -34,7 +34,8 @@ func (r *Replica) relieveLeader() {
 	var best *observed
 	for _, m := range r.Configuration().Members {
 		o := r.reports.members[m.ID]
-		if m.Role != raft.Voter || o == nil || !o.healthy || o.Applied < r.stalledAt || r.ran-o.healthyAt < placeAfterMs {
+		ineligible := m.Role != raft.Voter || o == nil || !o.healthy
+		if ineligible || o.Applied < r.stalledAt || r.ran-o.healthyAt < placeAfterMs {
 			continue
 		}
 		if best == nil || o.Priority > best.Priority {

@@ -32,10 +32,11 @@ func InitialValue(q *luafsm.Querier, v *luafsm.Version, query []byte, mustExist 
 	buf = q.Query(v, query, buf)
 	d := codec.NewDecoder(buf)
 	res, err := command.DecodeResult(&d)
+	exhausted := res.Code == command.CodeBudget || res.Code == command.CodeOverloaded
 	switch {
 	case err == nil && res.Code == command.CodeOK:
 		return buf, true
-	case err != nil || res.Code == command.CodeBudget || res.Code == command.CodeOverloaded || res.Code == command.CodeNotFound && mustExist:
+	case err != nil || exhausted || res.Code == command.CodeNotFound && mustExist:
 		return buf, false
 	}
 	return command.AppendOK(buf[:0], uint64(v.Index()), codec.AppendNil(codec.AppendArrayLen(nil, 1))), true

@@ -53,7 +53,8 @@ func (w *chunkWriter) setEmpty(p path, like *state.Table) {
 // decoded. A list that arrived empty and was then filled doesn't: emptied again, it would be a map.
 func survivesEncoding(t *state.Table) bool {
 	count := t.Count(nil)
-	if t.IsList() && count > 0 || t.IsMap() && (count == 0 || count != t.Len(nil)) {
+	filledList := t.IsList() && count > 0
+	if filledList || t.IsMap() && (count == 0 || count != t.Len(nil)) {
 		return false
 	}
 	survives := true

@@ -88,5 +88,6 @@ func (c *code) classOf(o command.Object) *class {
 }
 
 func sameMethod(a, b command.Method) bool {
-	return a.Name == b.Name && a.Kind == b.Kind && a.Line == b.Line && a.Doc == b.Doc && slices.Equal(a.Params, b.Params)
+	sameDefinition := a.Name == b.Name && a.Kind == b.Kind && a.Line == b.Line
+	return sameDefinition && a.Doc == b.Doc && slices.Equal(a.Params, b.Params)
 }

@@ -31,7 +31,8 @@ func (c Connection) Tell(o client.WatchOptions, onEvent func(client.WatchEvent, 
 		if t.Began {
 			o.OnStart(t.Index, 0)
 		}
-		if t.Err == nil && t.InitialValue == nil && t.Changes == nil && t.Event == nil && t.Result == nil {
+		noPayload := t.InitialValue == nil && t.Changes == nil && t.Event == nil && t.Result == nil
+		if t.Err == nil && noPayload {
 			return
 		}
 		e, err := watchEvent(t)

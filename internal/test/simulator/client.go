@@ -3,6 +3,7 @@ package main
 import (
 	_ "embed"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -47,7 +48,7 @@ func (k opKind) String() string {
 
 func (k opKind) writes() bool { return k == opInc || k == opAdd || k == opLater }
 func (k opKind) reads() bool {
-	return k == opCounter || k == opLedger || k == opCount || k == opRevision || k == opRings || k == opGuestRings
+	return slices.Contains([]opKind{opCounter, opLedger, opCount, opRevision, opRings, opGuestRings}, k)
 }
 
 // outcome is the result of a request as its client sees it.
@@ -303,7 +304,8 @@ func (c *client) again(o *op, f outcome) bool {
 	}
 	// Calls by a removed user are rejected forever, so stop retrying after the fault phase.
 	pointless := !c.w.faults && o.answers > 0
-	if f == happened || f == never || pointless || first.tries >= triesMax || o.session != c.session {
+	decided := f == happened || f == never
+	if decided || pointless || first.tries >= triesMax || o.session != c.session {
 		first.settled = true
 		return false
 	}

@@ -15,7 +15,8 @@ import (
 // remain, and no other member may have lost data (see world.atRisk).
 func (w *world) mayBreak(m *member) bool {
 	l := w.leader()
-	if w.atRisk != nil || l == nil || len(w.members) < 2 || m.broken || m.flipped {
+	damaged := m.broken || m.flipped
+	if w.atRisk != nil || l == nil || len(w.members) < 2 || damaged {
 		return false
 	}
 	now, committed := l.Configuration(), w.history.config()

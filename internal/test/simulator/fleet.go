@@ -57,7 +57,11 @@ func (m *member) retire() {
 	if w.atRisk == m {
 		w.atRisk = nil
 	}
-	if !w.faults || w.rng.IntN(4) == 0 && len(w.members) > 1 && !m.broken || w.profile.Memory && m.broken {
+	if !w.faults {
+		return
+	}
+	shrinks := w.rng.IntN(4) == 0 && len(w.members) > 1 && !m.broken
+	if shrinks || (w.profile.Memory && m.broken) {
 		return
 	}
 	role := pick(w.rng, raft.Learner, raft.Learner, raft.Learner, raft.Observer)
@@ -135,7 +139,8 @@ func (w *world) operate() {
 		if slices.Contains(config.Outgoing, m.id) {
 			continue // the member's vote still counts in the joint configuration (§4.3)
 		}
-		if (removed || m.broken && !in) && (!w.faults || m.broken || w.rng.IntN(2) == 0) {
+		dismissed := removed || m.broken && !in
+		if dismissed && (!w.faults || m.broken || w.rng.IntN(2) == 0) {
 			m.retire() // retirement is delayed to check that a removed member cannot disrupt the cluster
 		}
 	}

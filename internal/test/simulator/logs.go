@@ -104,7 +104,8 @@ func (h *history) taken(m *member, entries []raft.Entry, prev position) {
 		if known && was.prev.term == 0 {
 			was.prev.term = got.prev.term
 		}
-		if known && (was.sum != got.sum || was.prev.index != got.prev.index || got.prev.term != 0 && was.prev.term != got.prev.term) {
+		otherPredecessor := was.prev.index != got.prev.index || got.prev.term != 0 && was.prev.term != got.prev.term
+		if known && (was.sum != got.sum || otherPredecessor) {
 			h.w.fail(logMatching, "%v has entry %d/%d behind %d/%d, %v has another one there or behind %d/%d", m, at.index, at.term,
 				got.prev.index, got.prev.term, was.by, was.prev.index, was.prev.term)
 		}
@@ -217,7 +218,12 @@ func (h *history) onMajority(c raft.Configuration, at position) bool {
 	for _, half := range [][]raft.ID{voters, c.Outgoing} {
 		n := 0
 		for _, id := range half {
-			if m := h.w.machines[id]; m != nil && (m.durable.has(at) || h.w.atRisk == m && (h.w.profile.Async || m.rollback != nil || m.lossy)) {
+			m := h.w.machines[id]
+			if m == nil {
+				continue
+			}
+			mayHaveLost := h.w.atRisk == m && (h.w.profile.Async || m.rollback != nil || m.lossy)
+			if m.durable.has(at) || mayHaveLost {
 				n++
 			}
 		}

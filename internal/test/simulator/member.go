@@ -395,7 +395,8 @@ func (m *member) trustedAgain(untrusted bool) {
 		m.w.stats.TrustedAgain++
 		m.lossy = false
 	}
-	if w := m.w; w.atRisk == m && m.rollback == nil && !m.lossy && !m.flipped && !m.broken && !m.disk.arm && len(m.Saves) == 0 {
+	intact := m.rollback == nil && !m.lossy && !m.flipped && !m.broken
+	if w := m.w; w.atRisk == m && intact && !m.disk.arm && len(m.Saves) == 0 {
 		w.atRisk = nil
 	}
 }

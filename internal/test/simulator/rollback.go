@@ -42,7 +42,8 @@ func (w *world) rollBack() {
 		}
 	}
 	l, m := w.leader(), w.anyMember()
-	if l == nil || m == l || m.copy == nil || !m.up || m.Term() != l.Term() || !w.mayBreak(m) {
+	noFollowerCopy := l == nil || m == l || m.copy == nil
+	if noFollowerCopy || !m.up || m.Term() != l.Term() || !w.mayBreak(m) {
 		return
 	}
 	if l.matchOf(m.id) <= m.copy.end {
@@ -100,7 +101,8 @@ func (m *member) hears(msg wire.PeerMessage) bool {
 	if back == nil {
 		return true
 	}
-	return r != nil && r.Kind == raft.MsgHeartbeat && r.From == back.leader && r.Term == back.term && r.LogIndex > back.end
+	isHeartbeat := r != nil && r.Kind == raft.MsgHeartbeat
+	return isHeartbeat && r.From == back.leader && r.Term == back.term && r.LogIndex > back.end
 }
 
 // noticeRollback ends a rollback once the member has heard from the leader. Like a real node, the

@@ -45,7 +45,9 @@ func (s *sessions) tick(now int64) {
 // oldest returns the least recently used of the sessions that match, or 0 if there is none.
 func (s *sessions) oldest(matches func(id uint64) bool) (oldest uint64) {
 	for x, used := range s.used {
-		if o, ok := s.used[oldest]; matches(x) && (!ok || used < o || used == o && x < oldest) {
+		o, ok := s.used[oldest]
+		older := !ok || used < o || used == o && x < oldest
+		if matches(x) && older {
 			oldest = x
 		}
 	}

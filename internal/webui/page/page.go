@@ -125,12 +125,16 @@ func Handler(kind Kind, a Asked, secret string) http.Handler {
 		switch origin, site := r.Header.Get("Origin"), r.Header.Get("Sec-Fetch-Site"); {
 		case !ofThisMachine(r.Host): // prevents DNS rebinding
 			http.Error(w, "host not allowed: "+r.Host, http.StatusMisdirectedRequest)
-		case r.Method != http.MethodGet && (origin != "" && origin != "http://"+r.Host || site != "" && site != "same-origin"):
+		case r.Method != http.MethodGet && isCrossSite(r.Host, origin, site):
 			http.Error(w, "cross-site requests are refused", http.StatusForbidden)
 		default:
 			mux.ServeHTTP(w, r)
 		}
 	})
+}
+
+func isCrossSite(host, origin, site string) bool {
+	return (origin != "" && origin != "http://"+host) || (site != "" && site != "same-origin")
 }
 
 // serveModule serves one of the console's scripts.

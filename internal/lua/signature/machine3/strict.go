@@ -154,7 +154,8 @@ func (s *Strict) Detached(script string, methods map[int]bool) error {
 		code := stable.TrimSpace(line)
 		target, _, _ := strings.Cut(code, "=")
 		defines := strings.Contains(target, ".replicated") || strings.Contains(target, ".query")
-		if tag != "" && !methods[i+1] && (code == "" || strings.HasPrefix(code, "--") || defines) {
+		noCode := code == "" || strings.HasPrefix(code, "--")
+		if tag != "" && !methods[i+1] && (noCode || defines) {
 			return fmt.Errorf("%s:%d:1: @%s applies to nothing: it must be directly above the line with the method's 'function'", script, tagLine, tag)
 		}
 		tag = ""
