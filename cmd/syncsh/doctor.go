@@ -6,10 +6,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/cli/doctor"
 	"github.com/syncsh/syncsh/internal/cli/render"
 	"github.com/syncsh/syncsh/internal/cli/repl"
-	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/target"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 )
@@ -69,7 +69,7 @@ a cluster with a key needs --key-file, or that check is skipped.`,
 		return repl.Interruptible(cmd.Context(), func(ctx context.Context) error {
 			report := doctor.Run(ctx, o)
 			if ctx.Err() != nil {
-				return shell.ErrInterrupted
+				return clierr.ErrInterrupted
 			}
 			if json {
 				return exitStatus(report.OK, render.PrintJSON(report))

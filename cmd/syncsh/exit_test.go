@@ -3,6 +3,7 @@ package main
 import (
 	"testing"
 
+	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/command"
 )
@@ -18,7 +19,7 @@ func TestExitCodes(t *testing.T) {
 			}
 		}
 	}
-	if got := exitCode(&shell.UsageError{Text: "x"}); got != 2 {
+	if got := exitCode(&clierr.UsageError{Text: "x"}); got != 2 {
 		t.Errorf("usage: %d", got)
 	}
 	if got := exitCode(&shell.LuaError{Text: "x"}); got != 1 {

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/command"
@@ -18,8 +19,8 @@ func TestInterruptedWrite(t *testing.T) {
 	timeout := &client.Error{Code: client.CodeTimeout, Message: "context canceled; outcome unknown"}
 	for err, want := range map[*client.Error]error{
 		command.InDoubt(timeout): shell.ErrInterruptedWrite,
-		timeout:                  shell.ErrInterrupted,
-		{Code: client.CodeNoLeader, Message: "not sent: context canceled"}: shell.ErrInterrupted,
+		timeout:                  clierr.ErrInterrupted,
+		{Code: client.CodeNoLeader, Message: "not sent: context canceled"}: clierr.ErrInterrupted,
 	} {
 		if got := asInterrupted(ctx, &deploy.Error{Err: err}); got != want {
 			t.Errorf("%v: got %v, want %v", err, got, want)

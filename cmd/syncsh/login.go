@@ -12,8 +12,8 @@ import (
 	"golang.org/x/term"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/cli/repl"
-	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/target"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/textfile"
@@ -148,7 +148,7 @@ func readSecretly(ctx context.Context, prompt string) (string, error) {
 				io.Writer
 			}{os.Stdin, os.Stderr}, "").ReadPassword(prompt)
 			if errors.Is(err, io.EOF) { // Ctrl-C and Ctrl-D
-				err = shell.ErrInterrupted
+				err = clierr.ErrInterrupted
 			}
 			read <- input{text, err}
 		}()
@@ -157,6 +157,6 @@ func readSecretly(ctx context.Context, prompt string) (string, error) {
 	case got := <-read:
 		return got.text, got.err
 	case <-ctx.Done():
-		return "", shell.ErrInterrupted
+		return "", clierr.ErrInterrupted
 	}
 }

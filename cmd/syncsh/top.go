@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/cli/render"
-	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/top"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 )
@@ -53,7 +53,7 @@ one interval. docs/MONITORING.md explains each column.`,
 			}
 			v, err := top.Once(ctx, c, interval)
 			if ctx.Err() != nil {
-				return shell.ErrInterrupted
+				return clierr.ErrInterrupted
 			}
 			if err != nil {
 				return err

@@ -12,7 +12,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/server/backup"
 	"github.com/syncsh/syncsh/persist"
 )
@@ -21,7 +21,7 @@ import (
 func OpenStore(location string) (backup.Store, error) {
 	store, err := backup.Open(location)
 	if err != nil {
-		return nil, shell.Usagef("%v", err)
+		return nil, clierr.Usagef("%v", err)
 	}
 	return store, nil
 }
@@ -38,9 +38,9 @@ func openURL(url string) (store backup.Store, name string, err error) {
 // storeError converts a store failure to a usage error, to match local file errors.
 func storeError(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
-		return shell.ErrInterrupted
+		return clierr.ErrInterrupted
 	}
-	return shell.Usagef("%v", err)
+	return clierr.Usagef("%v", err)
 }
 
 // ScratchDirs returns the directories to try for staging an S3 upload or download.

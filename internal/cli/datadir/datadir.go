@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/cli/startup"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/server/node"
@@ -22,18 +22,18 @@ func Read(path string, o persist.InspectOptions) (*persist.Contents, error) {
 		return nil, err
 	}
 	if IsFile(path) {
-		return nil, shell.Usagef("%s is a file; specify the data directory that contains it", path)
+		return nil, clierr.Usagef("%s is a file; specify the data directory that contains it", path)
 	}
 	if abs, err := filepath.Abs(path); err == nil && filepath.Base(abs) == persist.HistoryDir &&
 		IsFile(filepath.Join(abs, "..", persist.IdentityFile)) && !IsFile(filepath.Join(abs, persist.IdentityFile)) {
-		return nil, shell.Usagef("%s is only the history of a data directory; specify %s", path, filepath.Dir(abs))
+		return nil, clierr.Usagef("%s is only the history of a data directory; specify %s", path, filepath.Dir(abs))
 	}
 	c, err := persist.Inspect(path, o)
 	switch {
 	case errors.Is(err, os.ErrNotExist):
-		return nil, shell.Usagef("%v", err)
+		return nil, clierr.Usagef("%v", err)
 	case errors.Is(err, persist.ErrLocked):
-		return nil, shell.Usagef("%v; stop the node first, or use 'syncsh inspect', which works while it is running", err)
+		return nil, clierr.Usagef("%v; stop the node first, or use 'syncsh inspect', which works while it is running", err)
 	case err != nil:
 		return nil, startup.Error(err)
 	case c.Identity.NodeID == 0 && len(c.Damage) == 0:
@@ -49,7 +49,7 @@ func Read(path string, o persist.InspectOptions) (*persist.Contents, error) {
 // Check returns a usage error unless data, the value of --data, is a data directory.
 func Check(data string) error {
 	if data == "" {
-		return shell.Usagef("--data is required: specify a node's data directory")
+		return clierr.Usagef("--data is required: specify a node's data directory")
 	}
 	if err := RefuseURL(data); err != nil {
 		return err
@@ -63,9 +63,9 @@ func Check(data string) error {
 // NoIdentityError returns the error for a directory without an identity.
 func NoIdentityError(path string) error {
 	if begun, _ := persist.RecoveryBegun(path, nil); begun {
-		return shell.Usagef("'syncsh recover' was interrupted in %s; run it again to complete it", path)
+		return clierr.Usagef("'syncsh recover' was interrupted in %s; run it again to complete it", path)
 	}
-	return shell.Usagef("%s is not a data directory", path)
+	return clierr.Usagef("%s is not a data directory", path)
 }
 
 // NoteTorn says that a command leaves out an unfinished write, unless torn is nil.
@@ -87,7 +87,7 @@ func IsURL(location string) bool { return strings.Contains(location, "://") }
 // RefuseURL returns an error if a local path is in fact a URL, which would be reported as missing.
 func RefuseURL(path string) error {
 	if _, err := os.Stat(path); err != nil && IsURL(path) {
-		return shell.Usagef("%s is a URL, but this command reads only local files; 'syncsh verify' and 'syncsh restore' read a backup in S3", path)
+		return clierr.Usagef("%s is a URL, but this command reads only local files; 'syncsh verify' and 'syncsh restore' read a backup in S3", path)
 	}
 	return nil
 }

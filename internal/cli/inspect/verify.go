@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/cli/datadir"
-	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/startup"
 	"github.com/syncsh/syncsh/internal/cli/supervise"
 	"github.com/syncsh/syncsh/internal/cli/tty"
@@ -20,7 +20,7 @@ import (
 // Verify checks a file or a data directory. A nil fs means the OS file system.
 func Verify(path string, fs persist.FS) (v *restore.Report, err error) {
 	if datadir.IsFile(path) && strings.HasSuffix(path, ".wal") {
-		return nil, shell.Usagef("%s is a log segment, which can't be checked alone; name its data directory", path)
+		return nil, clierr.Usagef("%s is a log segment, which can't be checked alone; name its data directory", path)
 	}
 	if datadir.IsFile(path) {
 		if v, err = restore.VerifyFile(path, fs); err == nil && v.OK {

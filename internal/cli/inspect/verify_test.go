@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/persist"
 )
 
@@ -33,7 +33,7 @@ func TestVerifyWithoutPermission(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = Verify(data, closedHistory{persist.OSFS()})
-	if _, ok := errors.AsType[*shell.UsageError](err); !ok {
+	if _, ok := errors.AsType[*clierr.UsageError](err); !ok {
 		t.Errorf("got %v, want a usage error", err)
 	}
 }

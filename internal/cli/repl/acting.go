@@ -5,7 +5,7 @@ import (
 	"regexp"
 
 	"github.com/syncsh/syncsh/client"
-	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
 )
@@ -20,20 +20,20 @@ var looksLikeLua = regexp.MustCompile(`^["']|^\[\[|;$|\s--|\s\w+([({"]|[.:]\w)`)
 func dotAs(ctx context.Context, c *Console, name string) error {
 	login, ok := c.node.(*client.Client)
 	if name == "" && ok && login.Acting() != "" {
-		return &shell.UsageError{Text: "this command can't stop acting for a user; omit --as, and begin with .as NAME instead"}
+		return &clierr.UsageError{Text: "this command can't stop acting for a user; omit --as, and begin with .as NAME instead"}
 	}
 	if name == "" {
 		c.acting.Store(nil)
 		return c.Session.Use(ctx, c.node)
 	}
 	if looksLikeLua.MatchString(name) {
-		return &shell.UsageError{Text: ".as takes the rest of the line as the name, so write it without quotes, a semicolon, a comment or code; for a name that contains those, use acting_as"}
+		return &clierr.UsageError{Text: ".as takes the rest of the line as the name, so write it without quotes, a semicolon, a comment or code; for a name that contains those, use acting_as"}
 	}
 	if err := command.CheckActing(name); err != nil {
-		return &shell.UsageError{Text: err.Error()}
+		return &clierr.UsageError{Text: err.Error()}
 	}
 	if !ok {
-		return &shell.UsageError{Text: ".as requires a running cluster"}
+		return &clierr.UsageError{Text: ".as requires a running cluster"}
 	}
 	view := login.As(name)
 	if _, err := view.NodeStatus(ctx); err != nil { // report a missing permission now, not with every input

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 )
 
@@ -12,7 +13,7 @@ const execCommand = ".exec "
 
 func dotExec(ctx context.Context, c *Console, arg string) error {
 	if arg == "" {
-		return &shell.UsageError{Text: ".exec requires Lua code, such as '.exec counter.value = 5'; put several lines between do and end"}
+		return &clierr.UsageError{Text: ".exec requires Lua code, such as '.exec counter.value = 5'; put several lines between do and end"}
 	}
 	c.line-- // the line is counted again when the pending input ends
 	c.pending, c.chunk = []string{execCommand + arg}, true

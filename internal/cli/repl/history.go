@@ -13,7 +13,7 @@ import (
 
 	"github.com/chzyer/readline"
 
-	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/cli/clierr"
 )
 
 const (
@@ -130,7 +130,7 @@ const historyShown = 20
 
 func dotHistory(_ context.Context, c *Console, arg string) error {
 	if c.history == nil {
-		return &shell.UsageError{Text: ".history requires a terminal"}
+		return &clierr.UsageError{Text: ".history requires a terminal"}
 	}
 	inputs := c.history.inputs // no lock is needed: only this goroutine modifies the inputs
 	if n, err := strconv.Atoi(cmp.Or(arg, strconv.Itoa(historyShown))); err == nil && n > 0 {

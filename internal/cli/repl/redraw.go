@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 )
@@ -20,7 +21,7 @@ const (
 	watchPeriodMin = 100 * time.Millisecond
 )
 
-var errWatchArgs = &shell.UsageError{Text: ".watch requires an expression, such as '.watch counter.value' or '.watch 1s counter.value'"}
+var errWatchArgs = &clierr.UsageError{Text: ".watch requires an expression, such as '.watch counter.value' or '.watch 1s counter.value'"}
 
 // dotWatch implements .watch [PERIOD] EXPR. Given a period and a terminal, it redraws the
 // value in place until Ctrl-C. Otherwise it prints a line per period until .stop.
@@ -36,7 +37,7 @@ func dotWatch(ctx context.Context, c *Console, arg string) error {
 	case expr == "":
 		return errWatchArgs
 	case period < watchPeriodMin:
-		return &shell.UsageError{Text: fmt.Sprintf(".watch %v: the shortest period is %v", period, watchPeriodMin)}
+		return &clierr.UsageError{Text: fmt.Sprintf(".watch %v: the shortest period is %v", period, watchPeriodMin)}
 	case redraw && c.pretty != nil:
 		return c.redraw(ctx, period, expr)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/term"
 
+	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 )
 
@@ -75,7 +76,7 @@ func Interruptible(ctx context.Context, f func(ctx context.Context) error) error
 	signal.Stop(signals)
 	close(returned)
 	<-watched
-	if got != nil && got != os.Interrupt && errors.Is(err, shell.ErrInterrupted) {
+	if got != nil && got != os.Interrupt && errors.Is(err, clierr.ErrInterrupted) {
 		return errors.Join(signalExit(got), err)
 	}
 	return err

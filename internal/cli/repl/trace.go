@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/command"
 )
 
@@ -53,7 +53,7 @@ func TraceCommands(past PastTracer) (trace, profile DotCommand) {
 
 // withoutHistory is the PastTracer of a console that has no data directory.
 func withoutHistory(_ context.Context, _ *Console, index uint64, _ TraceFlags) error {
-	return shell.Usagef("history is read from a node's data directory; run 'syncsh trace %d --data DIR'", index)
+	return clierr.Usagef("history is read from a node's data directory; run 'syncsh trace %d --data DIR'", index)
 }
 
 // traceFlag matches a flag before or after the call, where Lua would take it for a comment.
@@ -69,7 +69,7 @@ func cutTraceFlags(arg string) (f TraceFlags, rest string, err error) {
 		arg = arg[:m[0]] + arg[m[1]:]
 	}
 	if strings.HasPrefix(arg, "--") {
-		return f, "", shell.Usagef("invalid flag '%s': expected --all or --depth N", strings.Fields(arg)[0])
+		return f, "", clierr.Usagef("invalid flag '%s': expected --all or --depth N", strings.Fields(arg)[0])
 	}
 	return f, arg, nil
 }

@@ -16,6 +16,7 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
+	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/lua/lualib"
 )
@@ -93,7 +94,7 @@ func (f *file) acquire(t *task) (release func(), err error) {
 			}
 		})
 		if t.ctx.Err() != nil {
-			return nil, ErrInterrupted
+			return nil, clierr.ErrInterrupted
 		}
 	}
 	f.busy = make(chan struct{})

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/internal/test/memnet"
@@ -20,7 +21,7 @@ func (b *nodeSession) interrupt(source string) {
 	b.t.Helper()
 	ctx, cancel := context.WithCancel(b.t.Context())
 	defer time.AfterFunc(time.Second, cancel).Stop()
-	if err := b.session.Input(ctx, "input", 1, source); !errors.Is(err, ErrInterrupted) {
+	if err := b.session.Input(ctx, "input", 1, source); !errors.Is(err, clierr.ErrInterrupted) {
 		b.t.Fatalf("%s: got %v, want an interrupt", source, err)
 	}
 }

@@ -14,6 +14,7 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
+	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/diag"
 	"github.com/syncsh/syncsh/internal/lua/luastd"
@@ -149,7 +150,7 @@ func (b *ioLibrary) onFirst(l *lua.LState, m fileMethod) int {
 // result is like fileResult, but raises an error if the task has been interrupted.
 func (b *ioLibrary) result(l *lua.LState, v lua.LValue, err error) int {
 	if b.sched.current.ctx.Err() != nil {
-		b.Raise(l, ErrInterrupted)
+		b.Raise(l, clierr.ErrInterrupted)
 	}
 	return fileResult(l, v, err)
 }

@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
@@ -87,20 +88,20 @@ func TestBlockingCallsAreInterrupted(t *testing.T) {
 		s, out := newTestSession(t, shelltest.New())
 		ctx, cancel := context.WithCancel(t.Context())
 		go func() { <-out.Written; cancel() }()
-		if err := s.Run(ctx, "main.lua", code, nil); err != ErrInterrupted {
+		if err := s.Run(ctx, "main.lua", code, nil); err != clierr.ErrInterrupted {
 			t.Errorf("%s: %v", code, err)
 		}
 	}
 }
 
 func TestInterruptedWriteMayApply(t *testing.T) {
-	for code, want := range map[string]error{"counter:inc()": ErrInterruptedWrite, "counter:get()": ErrInterrupted} {
+	for code, want := range map[string]error{"counter:inc()": ErrInterruptedWrite, "counter:get()": clierr.ErrInterrupted} {
 		f := shelltest.New()
 		f.Held = make(chan func(), 1)
 		s, _ := newTestSession(t, f)
 		ctx, cancel := context.WithCancel(t.Context())
 		go func() { <-f.Held; cancel() }()
-		if err := s.Run(ctx, "main.lua", code, nil); err != want || !errors.Is(err, ErrInterrupted) {
+		if err := s.Run(ctx, "main.lua", code, nil); err != want || !errors.Is(err, clierr.ErrInterrupted) {
 			t.Errorf("%s: %v", code, err)
 		}
 	}

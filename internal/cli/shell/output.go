@@ -9,6 +9,7 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
+	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 )
 
@@ -85,9 +86,9 @@ func (s *Session) Results(ctx context.Context) (text string, err error) {
 		p := s.conf.Pretty
 		switch {
 		case p == nil:
-			return &UsageError{"this command requires a terminal; without one, results are always printed in full"}
+			return &clierr.UsageError{Text: "this command requires a terminal; without one, results are always printed in full"}
 		case len(s.results) == 0:
-			return &UsageError{"no results yet"}
+			return &clierr.UsageError{Text: "no results yet"}
 		}
 		if result := unwrap[tabulated](s.results[0]); result != nil {
 			var err error

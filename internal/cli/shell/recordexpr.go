@@ -12,6 +12,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 	"github.com/yuin/gopher-lua/ast"
 
+	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/cli/shell/luatable"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/lua/luacode"
@@ -57,28 +58,28 @@ type recordField struct {
 // compileRecordExpr compiles an expression, which what names in errors. Evaluation stops when ctx is done.
 func compileRecordExpr(ctx context.Context, what, source string, variables map[string]lua.LValue) (*recordExpr, error) {
 	if len(source) > recordExprBytesMax {
-		return nil, &UsageError{fmt.Sprintf("the %s is longer than %d bytes", what, recordExprBytesMax)}
+		return nil, &clierr.UsageError{Text: fmt.Sprintf("the %s is longer than %d bytes", what, recordExprBytesMax)}
 	}
 	for _, name := range variablesIn(source) {
 		if variables["$"+name] == nil {
-			return nil, Usagef("the %s can't use $%s here; only .table has the prompt's variables", what, name)
+			return nil, clierr.Usagef("the %s can't use $%s here; only .table has the prompt's variables", what, name)
 		}
 	}
 	code, prefix := variablesAsNames(source)
 	ret := parseExpression(code)
 	if ret == nil {
-		return nil, &UsageError{fmt.Sprintf(`the %s is not a Lua expression; the operators are == ~= < <= > >= and or not, as in status == "late" and total > 5000`, what)}
+		return nil, &clierr.UsageError{Text: fmt.Sprintf(`the %s is not a Lua expression; the operators are == ~= < <= > >= and or not, as in status == "late" and total > 5000`, what)}
 	}
 	e := &recordExpr{lua: newRecordState(), guard: untraced, variablePrefix: prefix}
 	for name, v := range variables {
 		e.lua.SetGlobal(name, v)
 	}
 	if err := e.bind(ret.Exprs[0]); err != nil {
-		return nil, &UsageError{fmt.Sprintf("the %s can't %v", what, err)}
+		return nil, &clierr.UsageError{Text: fmt.Sprintf("the %s can't %v", what, err)}
 	}
 	proto, err := luacode.Compile([]ast.Stmt{ret}, nil, "record", &dialect)
 	if invalid, ok := errors.AsType[*luacode.Error](err); ok {
-		return nil, &UsageError{fmt.Sprintf("invalid %s: %s", what, invalid.Text)}
+		return nil, &clierr.UsageError{Text: fmt.Sprintf("invalid %s: %s", what, invalid.Text)}
 	} else if err != nil {
 		return nil, err
 	}

@@ -10,6 +10,7 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
+	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/cli/scan"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/codec"
@@ -79,7 +80,7 @@ func newSearch(ctx context.Context, c clauses, limit, bytesMax int) (s *Search, 
 	}
 	if c.groupBy != "" {
 		if _, isConstant := constantKey(c.groupBy); isConstant {
-			return nil, Usagef("a constant gives no groups; count by %s[%s]", valueHeading, c.groupBy)
+			return nil, clierr.Usagef("a constant gives no groups; count by %s[%s]", valueHeading, c.groupBy)
 		}
 		if s.groupBy, err = compileRecordExpr(ctx, "grouping", c.groupBy, c.variables); err != nil {
 			return nil, err
@@ -88,7 +89,7 @@ func newSearch(ctx context.Context, c clauses, limit, bytesMax int) (s *Search, 
 	}
 	for _, key := range c.order {
 		if _, isConstant := constantKey(key.source); isConstant {
-			return nil, Usagef("a constant gives no order; sort by %s[%s]", valueHeading, key.source)
+			return nil, clierr.Usagef("a constant gives no order; sort by %s[%s]", valueHeading, key.source)
 		}
 		e, err := compileRecordExpr(ctx, "order", key.source, c.variables)
 		if err != nil {

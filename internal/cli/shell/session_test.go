@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/wire"
@@ -179,7 +180,7 @@ func TestInterrupt(t *testing.T) {
 		done := make(chan error, 1)
 		go func() { done <- s.Input(ctx, "input", 1, src) }()
 		cancel()
-		if err := <-done; !errors.Is(err, ErrInterrupted) {
+		if err := <-done; !errors.Is(err, clierr.ErrInterrupted) {
 			t.Fatalf("%s: %v", src, err)
 		}
 		if err := s.Input(context.Background(), "input", 1, "x = 1"); err != nil {

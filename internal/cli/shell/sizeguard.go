@@ -6,6 +6,7 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
+	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/cli/shell/luatable"
 	"github.com/syncsh/syncsh/internal/command"
 )
@@ -58,7 +59,7 @@ func (g *sizeGuard) check(written int) error {
 		return nil
 	}
 	if g.ctx.Err() != nil {
-		return ErrInterrupted
+		return clierr.ErrInterrupted
 	}
 	var whole extent
 	known := extents{}

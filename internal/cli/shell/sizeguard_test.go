@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
 	"github.com/syncsh/syncsh/internal/test/effort"
 )
@@ -89,7 +90,7 @@ func TestConversionsAreInterrupted(t *testing.T) {
 	_, got["text"] = formatEach(ctx, values)
 	_, got[".all"] = terminal.allLines(ctx, values)
 	for what, err := range got {
-		if !errors.Is(err, ErrInterrupted) {
+		if !errors.Is(err, clierr.ErrInterrupted) {
 			t.Errorf("%s: got %v, want an interrupt", what, err)
 		}
 	}

@@ -4,13 +4,15 @@ import (
 	"strconv"
 
 	lua "github.com/yuin/gopher-lua"
+
+	"github.com/syncsh/syncsh/internal/cli/clierr"
 )
 
 var (
-	errTableClause = &UsageError{`after |, .table takes 'where CONDITION', 'count [by FIELD]', 'sort FIELD [desc], ...' or 'limit N', each once, as in '.table shop.orders | where total > 5000 | sort total desc | limit 10'`}
-	errClauseOrder = &UsageError{`the clauses of .table apply in the order where, count, sort, limit; write them so`}
-	errAfterCount  = &UsageError{`count gives one number, so it must be the last clause; for groups, write 'count by FIELD'`}
-	errTableLimit  = &UsageError{`limit requires a whole number from 1 to 1000000000`}
+	errTableClause = &clierr.UsageError{Text: `after |, .table takes 'where CONDITION', 'count [by FIELD]', 'sort FIELD [desc], ...' or 'limit N', each once, as in '.table shop.orders | where total > 5000 | sort total desc | limit 10'`}
+	errClauseOrder = &clierr.UsageError{Text: `the clauses of .table apply in the order where, count, sort, limit; write them so`}
+	errAfterCount  = &clierr.UsageError{Text: `count gives one number, so it must be the last clause; for groups, write 'count by FIELD'`}
+	errTableLimit  = &clierr.UsageError{Text: `limit requires a whole number from 1 to 1000000000`}
 )
 
 // limitMax is the largest limit of a search. Twice as much still fits an int.
@@ -93,7 +95,7 @@ func (c *clauses) addOrder(keys string) error {
 			key.source = code.before(len(code.tokens) - 1).textFrom(0)
 		}
 		if !key.isExpression() {
-			return &UsageError{"sort requires fields with commas between them, as in 'sort city, total desc'"}
+			return &clierr.UsageError{Text: "sort requires fields with commas between them, as in 'sort city, total desc'"}
 		}
 		c.order = append(c.order, key)
 	}

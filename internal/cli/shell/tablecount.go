@@ -8,6 +8,7 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
+	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/cli/shell/luatable"
 )
 
@@ -48,7 +49,7 @@ func (g *groups) add(value lua.LValue) error {
 func (c clauses) checkGroupOrder() error {
 	for _, key := range c.order {
 		if key.source != countField && key.source != c.groupBy {
-			return Usagef("these groups can be sorted only by %s or by %s", countField, c.groupBy)
+			return clierr.Usagef("these groups can be sorted only by %s or by %s", countField, c.groupBy)
 		}
 	}
 	return nil

@@ -6,6 +6,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 	"github.com/yuin/gopher-lua/ast"
 
+	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/cli/scan"
 	"github.com/syncsh/syncsh/internal/cli/shell/luatable"
 	"github.com/syncsh/syncsh/internal/command"
@@ -45,11 +46,11 @@ func (s *Session) listValue(v lua.LValue, chosen selection) (listing, error) {
 	case f != nil:
 		return s.listField(f, chosen)
 	case proxyIn(v) != nil:
-		return listing{}, &UsageError{".table requires one of the object's tables, such as '.table kv.data'"}
+		return listing{}, &clierr.UsageError{Text: ".table requires one of the object's tables, such as '.table kv.data'"}
 	case v == lua.LNil:
-		return listing{}, &UsageError{".table requires a table, not nil"}
+		return listing{}, &clierr.UsageError{Text: ".table requires a table, not nil"}
 	case !isTable:
-		return listing{}, &UsageError{".table requires a table, not " + luastd.WithArticle(typeName(v))}
+		return listing{}, &clierr.UsageError{Text: ".table requires a table, not " + luastd.WithArticle(typeName(v))}
 	}
 	return listTable(t, chosen), nil
 }

@@ -8,6 +8,7 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
+	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/lua/lualib"
 )
 
@@ -55,7 +56,7 @@ func (s *Session) copyVariables(t *task, source, input string, line int) (map[st
 		}
 		encoded, err := encoder{guard: textGuard(t.ctx, values[0])}.value(nil, values[0], "$"+name, 0)
 		if invalid, ok := err.(*notData); ok {
-			return nil, Usagef("%s is %s, but a clause can use only plain data", invalid.path, invalid.what)
+			return nil, clierr.Usagef("%s is %s, but a clause can use only plain data", invalid.path, invalid.what)
 		} else if err != nil {
 			return nil, err
 		}

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 	"sync/atomic"
+
+	"github.com/syncsh/syncsh/internal/cli/clierr"
 )
 
 // work is what a session has running in the background, besides its tasks.
@@ -54,7 +56,7 @@ func (s *Session) Drain(ctx context.Context, timers bool) error {
 		if s.work.writes.Load() > 0 {
 			return ErrInterruptedWrite
 		}
-		return ErrInterrupted
+		return clierr.ErrInterrupted
 	}
 	return s.Err()
 }

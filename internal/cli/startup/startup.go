@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/gossip"
-	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/server/node"
 	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/persist"
@@ -24,7 +24,7 @@ func Error(err error) error {
 	refused := []error{node.ErrConfig, node.ErrRefused, persist.ErrIdentity, persist.ErrLocked, persist.ErrUnfinished, gossip.ErrBadConfig, gossip.ErrPortInUse,
 		syscall.EADDRINUSE, syscall.EADDRNOTAVAIL, os.ErrPermission, os.ErrNotExist, syscall.ENOTDIR, syscall.EROFS, syscall.ENAMETOOLONG}
 	if errors.As(err, &network) || slices.ContainsFunc(refused, func(r error) bool { return errors.Is(err, r) }) {
-		return shell.Usagef("%v", err)
+		return clierr.Usagef("%v", err)
 	}
 	return err
 }
@@ -39,11 +39,11 @@ const damageAdvice = "this member can't continue: replace it with a new one that
 func DataError(err error) error {
 	switch {
 	case errors.Is(err, persist.ErrOldFormat):
-		return shell.Usagef("%v; this build would replay its log to a different state, so run 'syncsh backup' with the old build, then 'syncsh restore' with this one", err)
+		return clierr.Usagef("%v; this build would replay its log to a different state, so run 'syncsh backup' with the old build, then 'syncsh restore' with this one", err)
 	case errors.Is(err, persist.ErrFormat):
-		return shell.Usagef("%v; it was written by a newer syncsh, so use that version", err)
+		return clierr.Usagef("%v; it was written by a newer syncsh, so use that version", err)
 	case errors.Is(err, persist.ErrDamage), errors.Is(err, luafsm.ErrBadDump):
-		return shell.Usagef("%v; %s", err, damageAdvice)
+		return clierr.Usagef("%v; %s", err, damageAdvice)
 	}
 	return err
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/client"
-	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/command"
 )
 
@@ -55,7 +55,7 @@ func AwaitHealthy(ctx context.Context, wait time.Duration, tolerates int, fetch 
 		case <-time.After(waitPause):
 		}
 		if ctx.Err() != nil {
-			return nil, shell.ErrInterrupted
+			return nil, clierr.ErrInterrupted
 		}
 		if within.Err() != nil {
 			err := fmt.Errorf("%w within %v: %s", ErrNotHealthy, wait, missing)

@@ -16,7 +16,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/lockedfile"
 
-	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/cli/startup"
 	"github.com/syncsh/syncsh/internal/server/service"
 	"github.com/syncsh/syncsh/persist"
@@ -84,7 +84,7 @@ func AwaitTurn(ctx context.Context, conf *service.Config, options map[string]str
 			agreed = time.Now()
 			s.attach(ctx, other)
 		case time.Since(agreed) > startup.LockWaitMax: // by now it would have noticed if its program had ended
-			return nil, shell.Usagef("data directory %s: %v, whose node has %s", conf.Data, persist.ErrLocked, conflict)
+			return nil, clierr.Usagef("data directory %s: %v, whose node has %s", conf.Data, persist.ErrLocked, conflict)
 		}
 		select {
 		case err := <-s.rejected:

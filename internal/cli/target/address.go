@@ -8,7 +8,7 @@ import (
 	"net"
 	"strconv"
 
-	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/cli/clierr"
 )
 
 // CheckHostPort validates the syntax of a node address, so that a typo is reported as a
@@ -28,11 +28,11 @@ func CheckHostPort(addr string) error {
 func CheckAddrs(what string, addrs []string) error {
 	for _, a := range addrs {
 		if err := CheckHostPort(a); err != nil {
-			return shell.Usagef("%s %s: %v", what, a, err)
+			return clierr.Usagef("%s %s: %v", what, a, err)
 		}
 	}
 	if len(addrs) == 0 {
-		return shell.Usagef("%s contains no address", what)
+		return clierr.Usagef("%s contains no address", what)
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
+	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
@@ -231,7 +232,7 @@ func (p *Prompt) one(ctx context.Context, text string) {
 	case text == ".stop":
 		_, err = p.session.StopTimers(ctx)
 	case len(text) > 1 && text[0] == '.' && text[1] >= 'a' && text[1] <= 'z':
-		err = &shell.UsageError{Text: "the only dot-command on this page is '.stop'; for help on an object, type '?counter'"}
+		err = &clierr.UsageError{Text: "the only dot-command on this page is '.stop'; for help on an object, type '?counter'"}
 	default:
 		err = p.session.Input(ctx, "input", 1, text)
 	}

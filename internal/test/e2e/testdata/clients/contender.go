@@ -15,6 +15,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 )
 
@@ -38,7 +39,7 @@ func main() {
 			fmt.Println("done")
 		case errors.Is(err, errTimeout), errors.Is(err, client.ErrLocked):
 			fmt.Println("timeout")
-		case errors.Is(err, shell.ErrInterrupted), errors.Is(err, context.Canceled), errors.Is(err, context.Cause(ctx)):
+		case errors.Is(err, clierr.ErrInterrupted), errors.Is(err, context.Canceled), errors.Is(err, context.Cause(ctx)):
 			fmt.Println("cancelled")
 		default:
 			fmt.Println(err)
