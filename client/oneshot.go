@@ -13,9 +13,6 @@ import (
 // the client sends the hello and requests the status and the description in one round trip.
 // It also opens the session in the same commit as the call.
 
-// chosenSessionsSince is the first machine version that lets a client choose a session id.
-const chosenSessionsSince = 2
-
 // prefetchQuery lists at most 100 instances, so that its cost is bounded.
 var prefetchQuery = command.AppendCatalogQuery(nil, command.CatalogQuery{Others: 100})
 

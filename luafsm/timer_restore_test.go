@@ -107,7 +107,7 @@ func TestRestoredTimersAreBounded(t *testing.T) {
 
 func TestVersion8RestoresNoTimer(t *testing.T) {
 	r := newRigV1(t)
-	r.mustApply(command.AppendUpgrade(nil, command.RestoredTimersSince-1))
+	r.mustApply(command.AppendUpgrade(nil, command.RestoredTimersMachineVersion-1))
 	r.mustDeploy("subs.lua", renewals)
 	r.call("subs", "start", 1)
 	r.mustApply(r.undoRestoring(r.cancelRenewal()))

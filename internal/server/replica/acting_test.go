@@ -13,11 +13,11 @@ import (
 // that needs version 4, with an error that names the required version.
 func TestActingBeforeTheUpgrade(t *testing.T) {
 	o := newTestReplica(t, 3)
-	o.r.cfg.Runs = command.ActingSince
+	o.r.cfg.Runs = command.ActingMachineVersion
 	o.becomeLeader()
-	o.r.Done(Done{Applied: Applied{Index: o.r.Applied().Index, Version: command.ActingSince - 1}})
-	o.deliverMachineVersion(2, command.ActingSince)
-	o.deliverMachineVersion(3, command.ActingSince-1)
+	o.r.Done(Done{Applied: Applied{Index: o.r.Applied().Index, Version: command.ActingMachineVersion - 1}})
+	o.deliverMachineVersion(2, command.ActingMachineVersion)
+	o.deliverMachineVersion(3, command.ActingMachineVersion-1)
 	call, key := command.AppendCall(nil, 0, 0, "o", "m", nil), make([]byte, 32)
 	for _, req := range []wire.Request{
 		{Op: wire.OpPropose, Payload: call, As: "anna"},

@@ -20,8 +20,6 @@ const (
 	// holdMaxMs bounds a hold. It is well within the two thirds of a ttl of 10 s that a lease has
 	// left when its renewal is sent.
 	holdMaxMs = 2000
-	// holdMachineVersion is the first machine version whose members all understand wire.OpHold.
-	holdMachineVersion = 8
 )
 
 // hold is the leader's current or latest hold.

@@ -79,7 +79,7 @@ var actions = []action{
 			c := config{name: name, version: max(versions[name], 1), stepwise: g.IntN(6) > 0, omitOptional: g.IntN(6) == 0, payAtStep: g.IntN(5)}
 			c.strict = g.m.Version() > 2 && g.IntN(2) == 0
 			c.indexes = g.IntN(uniqueCodes)
-			if !c.stepwise && g.m.Version() >= indexesSince { // a duplicate would halt a migration, or block the upgrade
+			if !c.stepwise && g.m.Version() >= command.IndexesMachineVersion { // a duplicate would halt a migration, or block the upgrade
 				c.indexes = uniqueCodes
 			}
 			if raise {

@@ -11,9 +11,6 @@ import (
 //go:embed testdata/items.lua
 var itemsSource string
 
-// indexesSince is the first machine version that has indexes.
-const indexesSince = 11
-
 // These are the variants in testdata/items.lua that need care.
 const (
 	uniqueCodes = 2
@@ -29,7 +26,7 @@ end`
 
 // deploySlowIndex prepares, starts or repeats a deploy that has to wait for its indexes.
 func (g *generator) deploySlowIndex() []byte {
-	if g.m.Version() < indexesSince {
+	if g.m.Version() < command.IndexesMachineVersion {
 		return command.AppendTick(nil)
 	}
 	if valueAt(decode(g.steps[len(g.steps)-1].objects["accounts"].Values), 1.0, "ballast") == nil {

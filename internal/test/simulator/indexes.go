@@ -16,8 +16,7 @@ import (
 var catalogSource string
 
 const (
-	indexesEvery    = 4  // one world in this many has indexes
-	indexesSince    = 11 // the machine version
+	indexesEvery    = 4 // one world in this many has indexes
 	catalogVariants = 3
 )
 
@@ -25,7 +24,7 @@ func (w *world) hasIndexes() bool { return w.seed%indexesEvery == 2 }
 
 func (w *world) scheduleIndexes() {
 	w.every(time.Second, func() {
-		if !w.history.deployed || w.history.version < indexesSince {
+		if !w.history.deployed || w.history.version < command.IndexesMachineVersion {
 			return
 		}
 		source := fmt.Sprintf("local variant = %d %s", 1+w.rng.IntN(catalogVariants), catalogSource)

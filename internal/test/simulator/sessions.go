@@ -55,8 +55,6 @@ func (s *sessions) oldest(matches func(id uint64) bool) (oldest uint64) {
 }
 
 const (
-	// fairSince is the machine version from which fairVictim replaces ownVictim.
-	fairSince = 5
 	// idleSeconds is the time after its last use from which a session counts as idle.
 	idleSeconds = 60
 )
@@ -68,7 +66,7 @@ func (s *sessions) open(id uint64, user string, now int64, version int) (pushed 
 	s.owner[id] = user
 	for s.most != 0 && len(s.used) > s.most {
 		victim := s.fairVictim(id, now)
-		if version < fairSince {
+		if version < command.FairEvictionMachineVersion {
 			victim = s.ownVictim(id)
 		}
 		delete(s.used, victim)
