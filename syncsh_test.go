@@ -266,7 +266,7 @@ func TestErrorsNameFields(t *testing.T) {
 		"Config.Scripts: a.lua:1:":               {Scripts: luaFiles("a.lua", "local = 1")},
 		"Config.Scripts: two scripts are named ": {Scripts: luaFiles("kv.lua", `object "mine"`), Library: []string{"kv"}},
 	} {
-		if _, err := syncsh.Start(t.Context(), cfg); err == nil || !strings.Contains(err.Error(), field) || strings.Contains(err.Error(), " --") && cfg.Library == nil {
+		if _, err := syncsh.Start(t.Context(), cfg); err == nil || !strings.Contains(err.Error(), field) || (strings.Contains(err.Error(), " --") && cfg.Library == nil) {
 			t.Errorf("%v, want %s", err, field)
 		}
 	}

@@ -47,7 +47,7 @@ func CodeOf(err error) Code {
 // interrupted operation. The caller sets expired if the operation timed out.
 func withCause(ctx context.Context, err error, expired bool) error {
 	e, ok := err.(*Error)
-	if !ok || e.Code.Retry() == command.Never || ctx.Err() == nil && !expired {
+	if !ok || e.Code.Retry() == command.Never || (ctx.Err() == nil && !expired) {
 		return err
 	}
 	caused := *e // copy, because several requests may share one error

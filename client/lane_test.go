@@ -114,7 +114,7 @@ func TestLanesReuseSessions(t *testing.T) {
 		for i := range lanesMax + 10 {
 			startCall(c.Lane(fmt.Sprint(i)), 0, 0)
 			h := receive(t, held)
-			if was, ok := sessionOf[i]; ok && was != h.session || h.session > lanesMax {
+			if was, ok := sessionOf[i]; (ok && was != h.session) || h.session > lanesMax {
 				t.Fatalf("lane %d used session %d, and before it %d", i, h.session, was)
 			}
 			sessionOf[i] = h.session

@@ -25,7 +25,7 @@ func TestParseTarget(t *testing.T) {
 		"redis://anna:" + secret + "@a:1/0?x=y@z":       "",
 	} {
 		got, err := ParseTarget(text)
-		if (err == nil) != (want != "") || got.String() != want || err != nil && strings.Contains(err.Error(), secret[1:10]) {
+		if (err == nil) != (want != "") || got.String() != want || (err != nil && strings.Contains(err.Error(), secret[1:10])) {
 			t.Errorf("%s: %q, %v", text, got, err)
 		}
 	}

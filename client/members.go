@@ -135,7 +135,7 @@ func blocksSuccession(s *Status, removed, promoted string) string {
 	var running []api.Voter
 	voters := 0
 	for _, n := range s.Nodes {
-		if n.ID == removed || n.ID != promoted && !slices.Contains([]string{"leader", "follower", "candidate"}, n.Role) {
+		if n.ID == removed || (n.ID != promoted && !slices.Contains([]string{"leader", "follower", "candidate"}, n.Role)) {
 			continue
 		}
 		voters++

@@ -431,7 +431,7 @@ func TestCloseInSession(t *testing.T) {
 	for range cap(ended) {
 		err := <-ended
 		var e *Error
-		if !errors.As(err, &e) || e.Code != CodeTimeout && e.Code != CodeClosed {
+		if !errors.As(err, &e) || (e.Code != CodeTimeout && e.Code != CodeClosed) {
 			t.Error(err)
 		}
 	}

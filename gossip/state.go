@@ -59,7 +59,7 @@ func DecodeState(b []byte) (BootstrapState, error) {
 	r := codec.NewReader(b)
 	values := r.Len()
 	hasHeard := r.UintIn("version", stateVersion, stateVersionHeard) == stateVersionHeard
-	if hasHeard && values != 7 || !hasHeard && values != 4 {
+	if (hasHeard && values != 7) || (!hasHeard && values != 4) {
 		r.Refuse(fmt.Errorf("%d values: %w", values, codec.ErrRange))
 	}
 	s := BootstrapState{Generation: uint32(r.UintIn("generation", 0, math.MaxUint32)), Promise: r.String()}

@@ -278,7 +278,7 @@ func TestStrictNearMisses(t *testing.T) {
 			}
 		}
 		got = strings.TrimPrefix(got, "bad_argument: s.lua:")
-		if !strings.HasPrefix(got, want) || want == "" && got != "" {
+		if !strings.HasPrefix(got, want) || (want == "" && got != "") {
 			t.Errorf("%s\n got %s\nwant %s", source, got, want)
 		}
 	}

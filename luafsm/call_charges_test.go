@@ -227,7 +227,7 @@ function T.replicated:insert(i, v) table.insert(self, i, v) return #self end`)
 		got := show(r.call("t", c.method, c.i, c.v))
 		runtime.ReadMemStats(&end)
 		steps := r.m.Charged().Steps - before
-		if got != c.want || c.steps > 0 && (steps < c.steps || steps > c.steps+200) {
+		if got != c.want || (c.steps > 0 && (steps < c.steps || steps > c.steps+200)) {
 			t.Errorf("%s: %s, %d steps, want %s, %d", c.name, got, steps, c.want, c.steps)
 		}
 		if n := end.Mallocs - start.Mallocs; strings.HasPrefix(c.want, "budget") && n > 1000 {

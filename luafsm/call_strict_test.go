@@ -161,7 +161,7 @@ func TestStrictRejectsMalformedAnnotations(t *testing.T) {
 		"---@param x nonsense<\nlocal function helper(x) end":            "",
 	} {
 		got := show(newRig(t).deploy("s.lua", "local S = object('s', {strict = true})\n"+source))
-		if want == "" && !strings.HasPrefix(got, "s: new") || want != "" && !strings.HasPrefix(got, "bad_argument: s.lua:"+want) {
+		if (want == "" && !strings.HasPrefix(got, "s: new")) || (want != "" && !strings.HasPrefix(got, "bad_argument: s.lua:"+want)) {
 			t.Errorf("%q: %s, want %s", source, got, want)
 		}
 		if res := newRig(t).deploy("s.lua", "local S = object('s', {strict = false})\n"+source); res.Code != command.CodeOK {

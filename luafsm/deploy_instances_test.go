@@ -25,7 +25,7 @@ func TestRootsAgainstMap(t *testing.T) {
 			want[name] = &object{name: name, table: store.NewTable(0, 0)}
 			r.put(want[name])
 		}
-		if r.named(name) != want[name] || before.named(name) != was || was != nil && (r.withTable(was.table) != nil || before.withTable(was.table) != was) {
+		if r.named(name) != want[name] || before.named(name) != was || (was != nil && (r.withTable(was.table) != nil || before.withTable(was.table) != was)) {
 			t.Fatalf("object %s", name)
 		}
 	}
@@ -45,7 +45,7 @@ func TestDeployReportFollowsPrototypes(t *testing.T) {
 		}
 		report := show(r.apply(command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "t.lua", Source: `object("t", {version = 2})`}}))[0])
 		lines, summary := strings.Count(report, "version 1 to 2"), strings.Contains(report, "40 more instances of t: version 1 to 2")
-		if version == 1 && lines != 51 || version == 2 && (lines != listedMax+2 || !summary) {
+		if (version == 1 && lines != 51) || (version == 2 && (lines != listedMax+2 || !summary)) {
 			t.Errorf("version %d: %s", version, report)
 		}
 	}

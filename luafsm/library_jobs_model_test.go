@@ -176,7 +176,7 @@ func (m *jobsModel) add(j *modelJob, replace bool) any {
 }
 
 func (m *jobsModel) replace(old, j *modelJob) {
-	m.reached["a retry is replaced"] = m.reached["a retry is replaced"] || old.state == "delayed" && old.tries > 0
+	m.reached["a retry is replaced"] = m.reached["a retry is replaced"] || (old.state == "delayed" && old.tries > 0)
 	stays := old.state == "ready" && j.due <= m.now && j.priority == old.priority
 	old.value = j.value
 	old.priority = j.priority

@@ -39,7 +39,7 @@ func TestKVModel(t *testing.T) {
 		expected, value := values[random.IntN(len(values))], values[random.IntN(len(values))]
 		ttl := float64(1+random.IntN(12)) / 8
 		withTTL := entry{value, r.clock + int64(1000*ttl)}
-		if e := model[key]; e.value == nil || e.expires != 0 && e.expires <= r.clock {
+		if e := model[key]; e.value == nil || (e.expires != 0 && e.expires <= r.clock) {
 			delete(model, key)
 		}
 		before := model[key]

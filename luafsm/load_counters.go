@@ -40,7 +40,7 @@ func (m *Machine) LostCounters() (highest raft.Index, margin uint64) {
 		m.lost.load = 0
 		return m.lost.highest, 0
 	}
-	if id != m.lost.load || !m.lost.whole && load.Len(nil) == m.lost.pages {
+	if id != m.lost.load || (!m.lost.whole && load.Len(nil) == m.lost.pages) {
 		m.noteLoadedCounters(load)
 	}
 	return m.lost.highest, m.lost.margin

@@ -236,7 +236,7 @@ function Box.replicated:shrink() self.rows.r20 = {} end`)
 			r.set(settingQuota, float64(quota))
 			explained := show(decodeResult(t, r.explain("box", method).Result))
 			res := r.call("box", method)
-			fits := quota == needed || method == "shrink" || quota == needed-1 && excused[method]
+			fits := quota == needed || method == "shrink" || (quota == needed-1 && excused[method])
 			if explained != show(res) || overQuota(res) == fits {
 				t.Errorf("%s needs %d of %d bytes: explained %q, but the call returned %q", method, needed, quota, explained, show(res))
 			}

@@ -115,7 +115,7 @@ func TestQueriesChangeNothing(t *testing.T) {
 			v := r.m.Publish()
 			r.m.begin() // simulates a call that is being applied
 			got := show(decodeResult(t, NewQuerier().Query(v, command.AppendQuery(nil, "t", "attempt", args(i)), nil)))
-			if got != "end" && strings.Contains(got, refused) != c.refused || !c.refused && got != "end" && got != "done" {
+			if (got != "end" && strings.Contains(got, refused) != c.refused) || (!c.refused && got != "end" && got != "done") {
 				t.Errorf("%s, table %d: %s", c.name, i, got)
 			}
 			r.m.commit()

@@ -50,7 +50,7 @@ func TestReadersNeverPassTheWritersView(t *testing.T) {
 	for _, file := range slices.Concat(sources, parseSources(t, "state")) {
 		for _, fn := range functionsOf(file) {
 			for i, typ := range parameterTypes(fn.Type.Params) {
-				if typ == "*state.Version" || typ == "*Version" && file.Name.Name == "state" {
+				if typ == "*state.Version" || (typ == "*Version" && file.Name.Name == "state") {
 					versionParams[fn.Name.Name] = append(versionParams[fn.Name.Name], i)
 				}
 			}

@@ -155,7 +155,7 @@ func (m *Machine) fairVictim(inUse uint64) indexed {
 	}
 	largest, count := rank[len(rank)-userKeyBytes:], m.sessionCount(m.ownerOf(loginOf(t)))
 	share := m.store.Section(sectionSessions).Count(nil) / owners.Count(nil) // both have two entries for each
-	if count >= m.sessionCount(largest) || m.isIdle(oldest) && count > int64(share) {
+	if count >= m.sessionCount(largest) || (m.isIdle(oldest) && count > int64(share)) {
 		return oldest
 	}
 	if s := m.leastRecent(largest, inUse); s.key != "" {

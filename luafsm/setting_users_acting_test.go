@@ -85,7 +85,7 @@ func TestActingInQueries(t *testing.T) {
 			{access.User{Name: "app", Rights: rights, Acting: "bank:anna"}, command.CodeDenied},
 		} {
 			res := decodeResult(t, (&Querier{User: c.user}).Query(v, query, nil))
-			if values := string(res.Values); res.Code != c.code || strings.Contains(values, "may not") || c.code == command.CodeOK && !strings.Contains(values, "shop:anna") {
+			if values := string(res.Values); res.Code != c.code || strings.Contains(values, "may not") || (c.code == command.CodeOK && !strings.Contains(values, "shop:anna")) {
 				t.Errorf("%q by %q as %q: %v %q", query, c.user.Name, c.user.Acting, res.Err(), values)
 			}
 		}

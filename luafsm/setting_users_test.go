@@ -77,7 +77,7 @@ func TestUsers(t *testing.T) {
 			t.Errorf("%s: the dry run (%s) has changed the users", c.name, show(res))
 		}
 		got := show(r.apply(c.cmd)[0])
-		if !strings.HasPrefix(got, c.wantPrefix) || c.wantPrefix == "" && got != "" {
+		if !strings.HasPrefix(got, c.wantPrefix) || (c.wantPrefix == "" && got != "") {
 			t.Errorf("%s: %s, want %s", c.name, got, c.wantPrefix)
 		}
 		if (r.m.Users() != had) != (c.wantPrefix == "") || fmt.Sprint(*had) != fmt.Sprint(was) {
@@ -206,7 +206,7 @@ func TestPermissionsAreCheckedOnApply(t *testing.T) {
 	} {
 		was := r.counterValue()
 		got := r.applyAsUser(c.user, c.cmd)
-		if !strings.HasPrefix(got, c.want) || c.want == "" && got != "" {
+		if !strings.HasPrefix(got, c.want) || (c.want == "" && got != "") {
 			t.Errorf("%s: % x: %q, want %q", c.user, c.cmd, got, c.want)
 		}
 		if strings.Contains(got, ": ") && r.counterValue() != was {

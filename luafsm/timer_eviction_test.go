@@ -43,7 +43,7 @@ func (r *rig) fail(object string, n int) {
 func (r *rig) resolveAll(action command.TimerAction) string {
 	r.t.Helper()
 	var pages []int
-	for after := uint64(0); len(pages) == 0 || after != 0 && len(pages) < 100; r.fireAll() {
+	for after := uint64(0); len(pages) == 0 || (after != 0 && len(pages) < 100); r.fireAll() {
 		var count int
 		result := r.cmd(command.AppendTimersAfter(nil, action, after))
 		if _, err := fmt.Sscan(strings.ReplaceAll(result, ",", " "), &count, &after); err != nil {

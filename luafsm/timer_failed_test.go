@@ -107,7 +107,7 @@ func TestDryRunCountsWaitingTimers(t *testing.T) {
 	r := newRig(t)
 	expect := func(source, want string) {
 		t.Helper()
-		if got := r.tryDeploy("jobs.lua", source); !strings.HasPrefix(got, want) || want == "" && strings.Contains(got, "warning") {
+		if got := r.tryDeploy("jobs.lua", source); !strings.HasPrefix(got, want) || (want == "" && strings.Contains(got, "warning")) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

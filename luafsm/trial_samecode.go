@@ -21,7 +21,7 @@ func sameCode(a, b *lua.FunctionProto) bool {
 	return slices.Equal(a.Code, b.Code) && slices.EqualFunc(a.FunctionPrototypes, b.FunctionPrototypes, sameCode) &&
 		slices.EqualFunc(a.Constants, b.Constants, func(v, w lua.LValue) bool {
 			bothPositions := v.Type() == lua.LTUserData && w.Type() == lua.LTUserData // userdata constants hold positions
-			return v == w || isMissing(v) && isMissing(w) || bothPositions
+			return v == w || (isMissing(v) && isMissing(w)) || bothPositions
 		})
 }
 
@@ -41,7 +41,7 @@ func sameHelpers(a, b *method) bool {
 		case isFunction:
 			seen[v] = true
 			g := w.(*lua.LFunction)
-			if f.IsG != g.IsG || f != g && (isShared[f] || isShared[g]) {
+			if f.IsG != g.IsG || (f != g && (isShared[f] || isShared[g])) {
 				return false
 			}
 			if f.IsG { // any other Go function is created anew for each program

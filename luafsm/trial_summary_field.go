@@ -47,7 +47,7 @@ func (f *fieldSummary) add(path []lua.LValue, old, now lua.LValue, shown bool) {
 
 func (f *fieldSummary) addValue(v lua.LValue) {
 	for i, known := range f.values {
-		if known.value == v || isNaN(known.value) && isNaN(v) {
+		if known.value == v || (isNaN(known.value) && isNaN(v)) {
 			f.values[i].count++
 			return
 		}

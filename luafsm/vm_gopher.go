@@ -91,7 +91,7 @@ func tailCall(L *lua.LState) int {
 	g, f := execOf(L).interpreter.(*gopherVM), luacode.Caller(L)
 	g.steps += instructions
 	a, list := framedActivation{activation{f.Function(), f.Self()}, f.Depth()}, g.replaced
-	for n := len(list); n > 0 && (list[n-1].depth > a.depth || list[n-1].depth == a.depth && !f.Reused()); n-- {
+	for n := len(list); n > 0 && (list[n-1].depth > a.depth || (list[n-1].depth == a.depth && !f.Reused())); n-- {
 		list = slices.Delete(list, n-1, n) // its frame has returned
 	}
 	for i := len(list) - 1; i >= 0 && list[i].depth == a.depth; i-- {

@@ -147,7 +147,7 @@ func TestVMAgreesWithVersion2(t *testing.T) {
 		now.deploy("t.lua", source)
 		for _, caches := range []string{"cold", "warm"} {
 			want, most := run(old)
-			if got, cost := run(now); got != want || cost.Steps > most.Steps && !strings.HasPrefix(want, "budget") || cost.Bytes > most.Bytes {
+			if got, cost := run(now); got != want || (cost.Steps > most.Steps && !strings.HasPrefix(want, "budget")) || cost.Bytes > most.Bytes {
 				t.Errorf("%s\nwith %s caches:\n%s\n%+v\nversion 2:\n%s\n%+v", body, caches, got, cost, want, most)
 			}
 		}

@@ -77,7 +77,7 @@ func TestForeignSnapshots(t *testing.T) {
 		if foreign, known := p.Foreign(); len(foreign) != c.foreign || known == c.unknown {
 			t.Errorf("%s: foreign %v, known %v", c.name, foreign, known)
 		}
-		if err := d.CheckSnapshotOrigin(); errors.Is(err, ErrIdentity) != c.refused || err != nil && !c.refused {
+		if err := d.CheckSnapshotOrigin(); errors.Is(err, ErrIdentity) != c.refused || (err != nil && !c.refused) {
 			t.Errorf("%s: at the start: %v", c.name, err)
 		}
 		must(t, d.Close())

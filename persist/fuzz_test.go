@@ -168,7 +168,7 @@ func FuzzSnapshot(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if len(content) != int(size) || kind == blockStored && !bytes.Equal(content, block) {
+		if len(content) != int(size) || (kind == blockStored && !bytes.Equal(content, block)) {
 			t.Fatalf("a block of %d bytes was read as %q", size, content)
 		}
 		for _, changed := range [][]byte{corrupted(file, offset, mask), file[:int(offset)%len(file)], append(bytes.Clone(file), mask...)} {

@@ -17,7 +17,7 @@ type fileInUseFS struct {
 }
 
 func (h *fileInUseFS) Rename(from, to string) error {
-	if filepath.Base(from) == h.fileInUse || h.fileInUse == spareName && filepath.Base(to) == h.fileInUse {
+	if filepath.Base(from) == h.fileInUse || (h.fileInUse == spareName && filepath.Base(to) == h.fileInUse) {
 		return syscall.EBUSY
 	}
 	return h.FS.Rename(from, to)

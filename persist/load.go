@@ -379,7 +379,7 @@ func (r *replay) laterSynced(i int, from int64) (synced int64) {
 }
 
 func allZero(b []byte) bool {
-	return len(b) == 0 || b[0] == 0 && bytes.Equal(b[1:], b[:len(b)-1]) // each byte equals its predecessor
+	return len(b) == 0 || (b[0] == 0 && bytes.Equal(b[1:], b[:len(b)-1])) // each byte equals its predecessor
 }
 
 // dropAfter removes the segments after segment i, in which the log was truncated. It

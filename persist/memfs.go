@@ -207,7 +207,7 @@ func (n *memNode) crash(r *rand.Rand, mode int) {
 }
 
 func keep(r *rand.Rand, mode int) bool {
-	return mode == lossNone || mode == lossSome && r.Intn(2) == 0
+	return mode == lossNone || (mode == lossSome && r.Intn(2) == 0)
 }
 
 // writeTorn applies a random subset of a write's sectors, often a prefix.

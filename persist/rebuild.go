@@ -144,7 +144,7 @@ func (b *builder) stage() (stage, error) {
 		return untouched, err
 	}
 	built, err := b.exists(builtDir, IdentityFile)
-	if err != nil || !built && (slices.Contains(names, IdentityFile) || !slices.Contains(names, buildingDir)) {
+	if err != nil || (!built && (slices.Contains(names, IdentityFile) || !slices.Contains(names, buildingDir))) {
 		return untouched, err
 	}
 	recovery := slices.ContainsFunc(names, func(n string) bool { return strings.HasPrefix(n, replacedPrefix) })

@@ -169,7 +169,7 @@ func (r *SnapshotReader) unpack(kind uint32, data []byte, content uint32) (out [
 			return nil, damage(r.name, r.offset, "%v", err)
 		}
 	}
-	if kind != blockZstd && kind != blockStored || len(out) != int(content) {
+	if (kind != blockZstd && kind != blockStored) || len(out) != int(content) {
 		return nil, damage(r.name, r.offset, "block of kind %d has %d bytes of content, expected %d", kind, len(out), content)
 	}
 	return out, nil

@@ -76,7 +76,7 @@ func (x *fullLog) load(corruptFS *MemFS) (loadOutcome, int, error) {
 	d, rec, err := openLoad(o)
 	if err != nil {
 		var at *DamageError
-		if !errors.As(err, &at) && !errors.Is(err, ErrFormat) || at != nil && at.File != segmentName(1) {
+		if (!errors.As(err, &at) && !errors.Is(err, ErrFormat)) || (at != nil && at.File != segmentName(1)) {
 			return "", 0, fmt.Errorf("refused without a place: %w", err)
 		}
 		return loadRefused, 0, nil
@@ -90,7 +90,7 @@ func (x *fullLog) load(corruptFS *MemFS) (loadOutcome, int, error) {
 		return "", n, fmt.Errorf("hard state %+v behind entry %d", rec.HardState, rec.Entries[n-1].Index)
 	}
 	switch {
-	case rec.Torn != nil && (rec.Torn.File != segmentName(1) || n < len(x.recordOffsets) && rec.Torn.Offset != x.recordOffsets[n]):
+	case rec.Torn != nil && (rec.Torn.File != segmentName(1) || (n < len(x.recordOffsets) && rec.Torn.Offset != x.recordOffsets[n])):
 		return "", n, fmt.Errorf("%d entries are left, but said to be cut: %v", n, rec.Torn)
 	case n == len(x.entries):
 		return loadComplete, n, nil

@@ -121,7 +121,7 @@ func TestTornTail(t *testing.T) {
 						return // the erased bytes were already zero, so nothing is torn
 					}
 					n, cut, err := x.load(b)
-					if err != nil || n != 1 || cut == nil != allZero(b[x.lastRecordStart:]) || cut != nil && cut.Offset != x.lastRecordStart {
+					if err != nil || n != 1 || cut == nil != allZero(b[x.lastRecordStart:]) || (cut != nil && cut.Offset != x.lastRecordStart) {
 						t.Fatalf("shift %d: %s: %d entries, torn %v, %v", shift, description, n, cut, err)
 					}
 				}

@@ -26,7 +26,7 @@ func (r *Raft) becomeFollower(term Term, leader ID) {
 // setTerm sets the term and vote. Later messages are not sent until both are durable
 // (scenario 2).
 func (r *Raft) setTerm(term Term, vote ID) {
-	if term < r.term || term == r.term && r.vote != 0 && r.vote != vote {
+	if term < r.term || (term == r.term && r.vote != 0 && r.vote != vote) {
 		r.invariant("cannot change to term %d and vote %v from term %d and vote %v", term, vote, r.term, r.vote)
 	}
 	r.changed = r.changed || term != r.term
@@ -49,7 +49,7 @@ func (r *Raft) resetTimer() {
 // acceptLeader records the sender of m as leader of the current term and resets the
 // election timer. It returns false if the term already has a different leader.
 func (r *Raft) acceptLeader(m *Message) bool {
-	if r.state == Leader || r.leader != 0 && r.leader != m.From {
+	if r.state == Leader || (r.leader != 0 && r.leader != m.From) {
 		r.alarm(AlarmSecondLeader, m.From, "sent %v as leader of term %d, which already has a leader", m.Kind, r.term) // see scenario 12 in raft/testdata/README.md
 		return false
 	}
@@ -63,7 +63,7 @@ func (r *Raft) acceptLeader(m *Message) bool {
 // ignoresCandidates reports whether this member believes that a leader is alive, or has
 // promised not to help elect another (§4.2.3, scenario 7).
 func (r *Raft) ignoresCandidates() bool {
-	return r.state == Leader || r.promising() || r.leader != 0 && r.elapsed < r.ElectionTicks()
+	return r.state == Leader || r.promising() || (r.leader != 0 && r.elapsed < r.ElectionTicks())
 }
 
 // mayCampaign reports whether this member may start an election. It must be a voter, must
@@ -210,7 +210,7 @@ func (r *Raft) countVotes() {
 // configuration.
 func (r *Raft) handleVote(m *Message) {
 	last, lastTerm := r.log.last(), r.log.lastTerm()
-	upToDate := m.LogTerm > lastTerm || m.LogTerm == lastTerm && m.LogIndex >= last // election restriction (§3.6.1)
+	upToDate := m.LogTerm > lastTerm || (m.LogTerm == lastTerm && m.LogIndex >= last) // election restriction (§3.6.1)
 	if m.Kind == MsgPreVote {
 		grant := upToDate && m.Term > r.term && !r.ignoresCandidates() && !r.Untrusted()
 		reply := Message{Kind: MsgPreVoteReply, To: m.From, Term: m.Term, Reject: !grant}
@@ -222,7 +222,7 @@ func (r *Raft) handleVote(m *Message) {
 		r.send(reply)
 		return
 	}
-	voteFree := r.vote == m.From || r.vote == 0 && r.leader == 0
+	voteFree := r.vote == m.From || (r.vote == 0 && r.leader == 0)
 	eligible := upToDate && m.Term == r.term && voteFree
 	grant := eligible && !r.Untrusted() &&
 		(m.Transfer || !r.promising()) // a lease granted to the old leader still applies in a higher term
@@ -238,7 +238,7 @@ func (r *Raft) handleVote(m *Message) {
 // handlePreVoteReply counts a pre-vote. A granted pre-vote carries the term that the
 // candidate requested, and a rejection carries the voter's current term.
 func (r *Raft) handlePreVoteReply(m *Message) {
-	if r.state != PreCandidate || !m.Reject && m.Term != r.term+1 || !r.config().isVoter(m.From) {
+	if r.state != PreCandidate || (!m.Reject && m.Term != r.term+1) || !r.config().isVoter(m.From) {
 		return
 	}
 	r.recordVote(m.From, !m.Reject)

@@ -184,7 +184,7 @@ func (c Configuration) validate() error {
 	}
 	for _, ids := range [][]ID{c.Outgoing, c.Removed} {
 		for i, id := range ids {
-			if id == 0 || i > 0 && ids[i-1] >= id {
+			if id == 0 || (i > 0 && ids[i-1] >= id) {
 				return fmt.Errorf("%w: id %v is zero, duplicated or out of order", ErrBadConfig, id)
 			}
 		}
@@ -414,7 +414,7 @@ func (r *Raft) ready(next *configAt, promote []ID) error {
 	}
 	alive := 0
 	for _, id := range next.voters {
-		if p := r.progressOf(id); id == r.id || p != nil && r.alive(p) {
+		if p := r.progressOf(id); id == r.id || (p != nil && r.alive(p)) {
 			alive++
 		}
 	}

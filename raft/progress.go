@@ -88,7 +88,7 @@ type transfer struct {
 func (p *progress) streaming(base Index) bool { return p.state == replicating && p.next-1 >= base }
 
 func (p *progress) transferring() bool {
-	return p.state == snapshotting || p.wants != 0 && p.transfer.meta.Index >= p.wants
+	return p.state == snapshotting || (p.wants != 0 && p.transfer.meta.Index >= p.wants)
 }
 
 func (p *progress) becomeProbe(next Index) {
@@ -116,7 +116,7 @@ func (p *progress) clearInflight() {
 
 func (p *progress) windowFull(c *Config) bool {
 	return len(p.inflight) >= c.InflightMessagesMax || p.inflightBytes >= c.InflightBytesMax ||
-		p.window != 0 && p.inflightBytes >= p.window
+		(p.window != 0 && p.inflightBytes >= p.window)
 }
 
 func (p *progress) addInflight(last Index, bytes uint64) {

@@ -344,7 +344,7 @@ func (w *world) deliverOne() {
 }
 
 func (w *world) deliver(m Message) {
-	if w.cut[[2]ID{m.From, m.To}] || w.drops != nil && w.drops(m) {
+	if w.cut[[2]ID{m.From, m.To}] || (w.drops != nil && w.drops(m)) {
 		return
 	}
 	a := w.members[m.To-1]

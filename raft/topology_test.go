@@ -12,7 +12,7 @@ func TestTopologies(t *testing.T) {
 	allLinksWork := func(ID, ID) bool { return true }
 	star := func(hub ID, leaves ...ID) func(a, b ID) bool {
 		return func(a, b ID) bool {
-			return a == hub && slices.Contains(leaves, b) || b == hub && slices.Contains(leaves, a)
+			return (a == hub && slices.Contains(leaves, b)) || (b == hub && slices.Contains(leaves, a))
 		}
 	}
 	for _, c := range []struct {

@@ -181,7 +181,7 @@ func compareZones(t *testing.T, dir fs.FS) {
 	deeper, _ := fs.Glob(dir, "America/*/*")
 	for i, name := range append(names, deeper...) {
 		data, err := fs.ReadFile(dir, name)
-		if err != nil || effort.Quick() && i%10 != 0 { // it may be a directory
+		if err != nil || (effort.Quick() && i%10 != 0) { // it may be a directory
 			continue
 		}
 		zone, err := time.LoadLocationFromTZData(name, data)

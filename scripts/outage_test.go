@@ -55,7 +55,7 @@ func TestWaitersWarnOncePerOutage(t *testing.T) {
 				network.Drop(nil)
 				time.Sleep(15 * time.Second)
 				got := warnings.drain()
-				if len(got) != outage.warnings || len(got) > 0 && !strings.Contains(got[0], "still waiting for the cluster") {
+				if len(got) != outage.warnings || (len(got) > 0 && !strings.Contains(got[0], "still waiting for the cluster")) {
 					t.Errorf("an outage of %v caused the warnings %q, want %d", outage.length, got, outage.warnings)
 				}
 			}

@@ -89,7 +89,7 @@ func TestBenchFaults(t *testing.T) {
 					if code == c.code && (strings.Contains(out, "check    "+c.check) || strings.Contains(out, `"check":"`+c.check)) {
 						return
 					}
-					if timeout > 10*time.Second || code == exitOK && c.fault == "the node dies" {
+					if timeout > 10*time.Second || (code == exitOK && c.fault == "the node dies") {
 						t.Fatalf("exit code %d, want %d and the check %q:\n%s", code, c.code, c.check, out)
 					}
 				}

@@ -54,7 +54,7 @@ func TestCertificateWarnings(t *testing.T) {
 			expect := func(output, kind, want string) {
 				t.Helper()
 				lines := regexp.MustCompile(kind).FindAllString(output, -1)
-				if want == "" && len(lines) > 0 || want != "" && (len(lines) != 1 || !regexp.MustCompile(want).MatchString(lines[0])) {
+				if (want == "" && len(lines) > 0) || (want != "" && (len(lines) != 1 || !regexp.MustCompile(want).MatchString(lines[0]))) {
 					t.Errorf("want %q in\n%s", want, output)
 				}
 			}

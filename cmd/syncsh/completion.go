@@ -64,7 +64,7 @@ func (f *clientFlags) completeWith(cmd *cobra.Command, names func(ctx context.Co
 // completeCall completes an object name and, if the methods flag is true, a method name.
 func (f *clientFlags) completeCall(methods bool) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
-		if len(args) > 1 || len(args) == 1 && !methods {
+		if len(args) > 1 || (len(args) == 1 && !methods) {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
 		return f.completeWith(cmd, func(ctx context.Context, c *client.Client) (names []cobra.Completion) {

@@ -29,7 +29,7 @@ func TestManPages(t *testing.T) {
 	checkPages = func(cmd *cobra.Command) {
 		name := strings.ReplaceAll(cmd.CommandPath(), " ", "-") + ".1"
 		page, err := os.ReadFile(filepath.Join(dir, name))
-		if err != nil || cmd.Example != "" && !strings.Contains(string(page), ".SH EXAMPLE") {
+		if err != nil || (cmd.Example != "" && !strings.Contains(string(page), ".SH EXAMPLE")) {
 			t.Errorf("%s: %v, %d bytes", name, err, len(page))
 		}
 		for _, c := range cmd.Commands() {

@@ -88,7 +88,7 @@ func writeHistory(ts *testscript.TestScript, _ bool, args []string) {
 		}
 		m.Apply(e, &luafsm.Results{})
 		repair := index == 40 && strings.Contains(faults, "repaired")
-		if repair || index%10 == 0 && index <= 30 {
+		if repair || (index%10 == 0 && index <= 30) {
 			ts.Check(dir.Flush())
 			w, err := dir.CreateSnapshot(index, 1, raft.Configuration{})
 			ts.Check(err)

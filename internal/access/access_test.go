@@ -91,7 +91,7 @@ func TestCheckRejectsImpossibleNames(t *testing.T) {
 		if err != nil {
 			t.Fatalf("a stored user with %s would not load: %v", text, err)
 		}
-		if err = rights.Check(); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+		if err = rights.Check(); (err == nil) != (want == "") || (err != nil && !strings.Contains(err.Error(), want)) {
 			t.Errorf("%s: %v", text, err)
 		}
 	}

@@ -43,7 +43,7 @@ func isExpressionList(source string) bool {
 		case afterOperand && slices.Contains(joiners, token):
 			afterOperand = false
 		case !afterOperand && slices.Contains(unaryOperators, token):
-		case token == "(" || token == "{" || token == "[" && afterOperand:
+		case token == "(" || token == "{" || (token == "[" && afterOperand):
 			tokens.skipNested()
 			afterOperand = true
 		case next.IsString(): // an operand, or the argument of a call

@@ -39,7 +39,7 @@ func TestChunkCodeAgreesWithTheParser(t *testing.T) {
 		}
 		got := ChunkCode(source)
 		want, valid := parsedCode(source)
-		if _, gotValid := parsedCode(got); valid && got != want || !valid && gotValid {
+		if _, gotValid := parsedCode(got); (valid && got != want) || (!valid && gotValid) {
 			t.Fatalf("ChunkCode(%q) = %q, want %q", source, got, want)
 		}
 		if want != source {

@@ -83,7 +83,7 @@ func (c *Collector) AddUnknownCodes(file string) {
 
 // Silences reports whether the policy or a comment silences d.
 func (c *Collector) Silences(d Diagnostic) bool {
-	return c.Policy.Ignores(d) || d.Level != Error && c.Covers(d)
+	return c.Policy.Ignores(d) || (d.Level != Error && c.Covers(d))
 }
 
 // Covers reports whether a comment asks to ignore d, even if it is an error. The linter honours that

@@ -361,7 +361,7 @@ func (g *goFile) fieldType(f signature.Field) string {
 	if f.Type.Kind == signature.Named {
 		alias = f.Type.Text
 	}
-	if typ == "float64" && (alias == "seconds" || command.NamesSeconds(f.Name) && !slices.Contains(otherUnits, strings.ToLower(alias))) {
+	if typ == "float64" && (alias == "seconds" || (command.NamesSeconds(f.Name) && !slices.Contains(otherUnits, strings.ToLower(alias)))) {
 		typ = "time.Duration"
 	}
 	if mayBeNil(f, g.types) && !goNilable(typ) {

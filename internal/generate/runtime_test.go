@@ -84,7 +84,7 @@ func (c *mockNodes) executeBatch(w http.ResponseWriter, r *http.Request, accept 
 	var out strings.Builder
 	refused := false
 	for line := range strings.Lines(string(body)) {
-		if refused = refused && strings.Contains(line, "rows") || !accept(line); refused {
+		if refused = (refused && strings.Contains(line, "rows")) || !accept(line); refused {
 			out.WriteString(refusal("overloaded", 503, "false"))
 		} else if strings.HasPrefix(line, "null") {
 			out.WriteString(refusal("bad_argument", 400, "false"))

@@ -72,7 +72,7 @@ func TestStrict(t *testing.T) {
 		{[]any{math.Inf(-1)}, "-inf can't be"}, {"\xff", "not UTF-8 can't be"}, {map[any]any{3: 1, "3": 2}, "these keys can't be"},
 	} {
 		b, err := AppendStrict(nil, encoded(t, c.value))
-		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+		if (err == nil) != (c.want == "") || (err != nil && !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%#v: %s, %v, want %q", c.value, b, err, c.want)
 		}
 	}

@@ -70,7 +70,7 @@ func (l *Limiter) Count(key string, rule Rule, now time.Time) Verdict {
 		t.opens = now
 		t.written = 0
 	}
-	if t.written >= rule.Lines || rule.Grace > 0 && now.Before(t.opens) {
+	if t.written >= rule.Lines || (rule.Grace > 0 && now.Before(t.opens)) {
 		t.suppressed++
 		return Verdict{}
 	}

@@ -60,7 +60,7 @@ func Dial(ctx context.Context, endpoints []netip.AddrPort) (net.Conn, error) {
 	}
 	ended := make(chan attempt)
 	var result attempt
-	for begun, pending := 0, 0; pending > 0 || begun < len(endpoints) && result.conn == nil; {
+	for begun, pending := 0, 0; pending > 0 || (begun < len(endpoints) && result.conn == nil); {
 		var next <-chan time.Time
 		if begun < len(endpoints) && result.conn == nil {
 			go func(endpoint netip.AddrPort) {

@@ -23,7 +23,7 @@ func TestStatusAsk(t *testing.T) {
 		{"bytes behind it", append(AppendStatusAsk(nil, AskCalls), 0), 0, false},
 	} {
 		got, err := DecodeStatusAsk(c.payload)
-		if (err == nil) != c.ok || c.ok && got != c.want {
+		if (err == nil) != c.ok || (c.ok && got != c.want) {
 			t.Errorf("%s: %d, %v", c.name, got, err)
 		}
 	}

@@ -93,7 +93,7 @@ func TestFrameTypes(t *testing.T) {
 		frame := f.append(nil, f.generate(r))
 		for _, other := range frameKinds() {
 			sameForm := frameKindOf(f.name) == frameKindOf(other.name)
-			if sameForm || isPeer(f.name) && isPeer(other.name) || other.name == "transfer" || other.name == "member-change" {
+			if sameForm || (isPeer(f.name) && isPeer(other.name)) || other.name == "transfer" || other.name == "member-change" {
 				continue
 			}
 			if v, err := other.decode(frame); err == nil {

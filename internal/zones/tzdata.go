@@ -104,7 +104,7 @@ func describe(data []byte) (string, error) {
 	history, last := []int64{int64(offsetAt(since))}, since
 	for i, at := range times[1:] {
 		// The last change marks where the rule begins, even if it changes only the zone's abbreviation.
-		if offsetAt(at) != offsetAt(last) || rule != nil && i == len(times)-2 {
+		if offsetAt(at) != offsetAt(last) || (rule != nil && i == len(times)-2) {
 			history, last = append(history, at-last, int64(offsetAt(at))), at
 		}
 	}

@@ -185,7 +185,7 @@ func TestUnknownIsAllowed(t *testing.T) {
 				}
 				// On a busy host, requests that the node does answer may time out too. Run the
 				// benchmark again with a longer timeout.
-				if o.Timeout *= 2; o.Timeout > time.Minute || r != nil && r.Check == CheckFailed {
+				if o.Timeout *= 2; o.Timeout > time.Minute || (r != nil && r.Check == CheckFailed) {
 					t.Fatalf("%+v, %v", r, err)
 				}
 			}
@@ -325,7 +325,7 @@ func TestProgress(t *testing.T) {
 		t.Fatalf("%v, %+v", err, told)
 	}
 	for i, p := range told {
-		if p.Elapsed <= 0 || p.Acknowledged > r.Acknowledged || p.Errors != 0 || i > 0 && p.Acknowledged < told[i-1].Acknowledged {
+		if p.Elapsed <= 0 || p.Acknowledged > r.Acknowledged || p.Errors != 0 || (i > 0 && p.Acknowledged < told[i-1].Acknowledged) {
 			t.Errorf("%d: %+v", i, p)
 		}
 	}
@@ -384,7 +384,7 @@ func TestFullNodeIsReported(t *testing.T) {
 			Config: client.Config{Addrs: []string{addr}, Timeout: wiretest.Patience}, Object: "counter", Method: "inc", Clients: 2, Pipeline: 1,
 			Duration: time.Millisecond, Warn: func(text string) { warnings = append(warnings, text) },
 		})
-		if err != nil || len(warnings) != len(alarms) || len(alarms) > 0 && !strings.HasPrefix(warnings[0], "n1 has the alarm too_many_clients") {
+		if err != nil || len(warnings) != len(alarms) || (len(alarms) > 0 && !strings.HasPrefix(warnings[0], "n1 has the alarm too_many_clients")) {
 			t.Errorf("alarms %v: %v, warnings %q", alarms, err, warnings)
 		}
 	}

@@ -42,7 +42,7 @@ func FilesBelow(dir string) (files []string, complete bool) {
 			case e.Type().IsRegular():
 				files = append(files, path)
 			case e.Type()&fs.ModeSymlink != 0:
-				if info, err := os.Stat(path); err == nil && info.Mode().IsRegular() || isBrokenLink(path) {
+				if info, err := os.Stat(path); (err == nil && info.Mode().IsRegular()) || isBrokenLink(path) {
 					files = append(files, path)
 				} else {
 					search(path)

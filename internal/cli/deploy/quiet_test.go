@@ -84,7 +84,7 @@ func TestManualIsQuiet(t *testing.T) {
 		var own []command.Script
 		for _, m := range snippet.FindAllStringSubmatch(string(text), -1) {
 			s := command.Script{Name: filepath.Base(m[2]), Source: m[1]}
-			if onPurpose := s.Name == "wrong.lua" || s.Name == "bad.lua"; onPurpose || lint.NamedAsSpec(s.Name) || !lint.DefinesObjects(s.Source) && !OnlyModule(s) {
+			if onPurpose := s.Name == "wrong.lua" || s.Name == "bad.lua"; onPurpose || lint.NamedAsSpec(s.Name) || (!lint.DefinesObjects(s.Source) && !OnlyModule(s)) {
 				continue
 			}
 			own = append(slices.DeleteFunc(own, func(earlier command.Script) bool { return earlier.Name == s.Name }), s)

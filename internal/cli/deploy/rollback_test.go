@@ -70,7 +70,7 @@ func TestRollbackIsConsistent(t *testing.T) {
 			restored = append(restored, strings.Fields(s.Source)[1])
 		}
 		scripts, note, _ := strings.Cut(c.want, "; ")
-		if notes := strings.Join(r.Notes, "\n"); strings.Join(restored, " ") != scripts || !strings.HasPrefix(notes, note) || note == "" && notes != "" {
+		if notes := strings.Join(r.Notes, "\n"); strings.Join(restored, " ") != scripts || !strings.HasPrefix(notes, note) || (note == "" && notes != "") {
 			t.Errorf("%+v: restores %v with notes %q", c, restored, notes)
 		}
 	}

@@ -34,7 +34,7 @@ func TestOversizedFileInDirectory(t *testing.T) {
 		writeFiles(t, dir, map[string]string{c.file: c.source})
 		_, err := deployPaths(t.Context(), cluster, []string{dir})
 		tooLarge, refused := errors.AsType[*TooLargeError](err)
-		if refused != c.refused || refused && tooLarge.File != c.file || !refused && err != nil {
+		if refused != c.refused || (refused && tooLarge.File != c.file) || (!refused && err != nil) {
 			t.Errorf("%s: got %v, want a refusal for its size: %v", name, err, c.refused)
 		}
 	}

@@ -68,7 +68,7 @@ func address(ctx context.Context, addr string, conf client.Config, s *client.Sta
 	case n.Cluster != s.Cluster:
 		c.Status, c.Seen = Fail, "node "+n.Name+" belongs to another cluster, "+n.Cluster
 		c.Advice = "a new client may write to either cluster: list the nodes of only one in --connect"
-	case n.Role == "removed" || len(s.Nodes) > 0 && !slices.ContainsFunc(s.Nodes, func(m client.StatusNode) bool { return m.ID == n.ID }):
+	case n.Role == "removed" || (len(s.Nodes) > 0 && !slices.ContainsFunc(s.Nodes, func(m client.StatusNode) bool { return m.ID == n.ID })):
 		c.Seen, c.Advice = "node "+n.Name+" is not a member", "clients can't fail over to it: if it was removed, take it out of --connect too"
 	default:
 		c.Status, c.Seen = OK, "node "+n.Name

@@ -419,7 +419,7 @@ func TestKeyThatNoMemberKnows(t *testing.T) {
 	}{{[]string{old.Mark()}, true}, {[]string{old.Mark(), added.Mark()}, false}, {nil, false}} {
 		s := &client.Status{Cluster: "c", Nodes: []client.StatusNode{{Name: "n1", Alive: true, Keys: c.known}, {Name: "n2"}}}
 		got := Mismatches(t.Context(), conf, s)
-		if c.warns != (len(got) > 0) || c.warns && !strings.Contains(got[0].Seen, added.Mark()) {
+		if c.warns != (len(got) > 0) || (c.warns && !strings.Contains(got[0].Seen, added.Mark())) {
 			t.Errorf("the members know %v: %+v", c.known, got)
 		}
 	}

@@ -123,7 +123,7 @@ func nodeAt(ctx context.Context, addr string, conf client.Config) string {
 // other program fails authentication too, but only a node also refuses a client without credentials.
 func listenerAt(ctx context.Context, addr string, conf client.Config) (*client.NodeStatus, error) {
 	s, err := statusAt(ctx, addr, conf)
-	if client.CodeOf(err) != client.CodeDenied || conf.KeyFile == "" && conf.User == "" {
+	if client.CodeOf(err) != client.CodeDenied || (conf.KeyFile == "" && conf.User == "") {
 		return s, err
 	}
 	conf.KeyFile = ""

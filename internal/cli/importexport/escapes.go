@@ -79,5 +79,5 @@ func mayBeEscaped(cell string, unquotedTabs bool) bool {
 	if !strings.Contains(cell, `\`) { // spares most cells the patterns
 		return false
 	}
-	return outfileEscapes.MatchString(cell) || enclosedEscapes.MatchString(cell) || unquotedTabs && textEscapes.MatchString(cell)
+	return outfileEscapes.MatchString(cell) || enclosedEscapes.MatchString(cell) || (unquotedTabs && textEscapes.MatchString(cell))
 }

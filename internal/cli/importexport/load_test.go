@@ -206,7 +206,7 @@ end`
 		l, state, err := c.importRows(t, Position{}, time.Hour, 100, `{"skip":true}`)
 		stopped, _ := errors.AsType[*Stopped](err)
 		if !errors.Is(err, ErrRefused) || stopped.Line != 100 || !strings.HasPrefix(state, fmt.Sprintf("n,%d\n", l.Applied)) ||
-			stopped.Resume != (Position{Line: l.Applied + l.Refused.Count + 1}) || l.Refused.Count > 0 && !strings.HasPrefix(l.Refused.Lines(1), "100") {
+			stopped.Resume != (Position{Line: l.Applied + l.Refused.Count + 1}) || (l.Refused.Count > 0 && !strings.HasPrefix(l.Refused.Lines(1), "100")) {
 			t.Errorf("seed %d: %d rows, refused %q, state %q, %+v", seed, l.Applied, l.Refused.Lines(10), state, stopped)
 		}
 	}

@@ -279,7 +279,7 @@ func checkNotes(t *testing.T, o Options, files map[string]string) {
 		var got string
 		o.Warn = func(d diag.Diagnostic) { got += d.Text }
 		rows := readRows(strings.NewReader(file), o)
-		if strings.Contains(rows, "! ") || !strings.HasPrefix(got, want) || want == "" && got != "" {
+		if strings.Contains(rows, "! ") || !strings.HasPrefix(got, want) || (want == "" && got != "") {
 			t.Errorf("%q: rows %s, note %q, want %q", file, rows, got, want)
 		}
 	}

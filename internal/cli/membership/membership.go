@@ -134,7 +134,7 @@ func BackupWarnings(ctx context.Context, c *client.Client, m client.Member) []st
 // Explain rewrites a raft error, replacing the member's id with its name.
 func Explain(err error, m client.Member) error {
 	var failed *client.Error
-	if !errors.As(err, &failed) || failed.Code != client.CodeBadArgument && failed.Code != client.CodeOverloaded {
+	if !errors.As(err, &failed) || (failed.Code != client.CodeBadArgument && failed.Code != client.CodeOverloaded) {
 		return err
 	}
 	text := failed.Message

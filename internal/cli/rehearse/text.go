@@ -30,7 +30,7 @@ func (v Verdict) WriteText(w io.Writer) error {
 	}
 	for _, oneOff := range []bool{false, true} {
 		for _, m := range r.Methods {
-			if m.OneOff() != oneOff || len(m.Differences) == 0 && !costChanges(m) {
+			if m.OneOff() != oneOff || (len(m.Differences) == 0 && !costChanges(m)) {
 				continue
 			}
 			differ = differ || len(m.Differences) > 0

@@ -41,7 +41,7 @@ func Judge(r *history.Rehearsal, policy diag.Policy, doubts []diag.Diagnostic) V
 	found.Add(rehearsalDiagnostics(r)...)
 	own := found.List()[inReport:]
 	found.Add(slices.Concat(policy.Unknown(), doubts)...)
-	fails := failsNow(r) || found.Fails() || policy.Strict && differs(r)
+	fails := failsNow(r) || found.Fails() || (policy.Strict && differs(r))
 	return Verdict{rehearsal: r, own: own, all: found.List(), fails: fails}
 }
 

@@ -99,7 +99,7 @@ func (h *history) search(key rune, typed []rune) bool {
 		return false
 	}
 	for i := h.at + step; i >= 0 && i <= len(h.inputs); i += step {
-		if i == len(h.inputs) || strings.HasPrefix(h.inputs[i], h.prefix) && h.inputs[i] != h.entry(h.at) {
+		if i == len(h.inputs) || (strings.HasPrefix(h.inputs[i], h.prefix) && h.inputs[i] != h.entry(h.at)) {
 			h.at, h.moved = i, true
 			break
 		}

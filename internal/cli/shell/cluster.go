@@ -39,7 +39,7 @@ func (s *Session) send(ctx context.Context, c Cluster, op wire.Op, mode wire.Mod
 	began := time.Now()
 	c.Do(op, mode, timeout, payload, func(r command.Result, err error) {
 		var failed *command.Error
-		if !errors.As(err, &failed) || !failed.Code.Repeatable() || failed.Code == command.CodeOverloaded && waitedLong(began, timeout) {
+		if !errors.As(err, &failed) || !failed.Code.Repeatable() || (failed.Code == command.CodeOverloaded && waitedLong(began, timeout)) {
 			done(r, err)
 			return
 		}

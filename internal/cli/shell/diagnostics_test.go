@@ -38,7 +38,7 @@ func TestIgnoredOptions(t *testing.T) {
 		`math.randomseed(os.time())`:     "",
 		`local time = require("syncsh.time") time.time(time.date(0))`: "",
 	} {
-		if got := stderrOf(t, script); !strings.Contains(got, want) || want == "" && got != "" || strings.Count(got, "warning") > 1 {
+		if got := stderrOf(t, script); !strings.Contains(got, want) || (want == "" && got != "") || strings.Count(got, "warning") > 1 {
 			t.Errorf("%s\ngot  %s\nwant %s", script, got, want)
 		}
 	}

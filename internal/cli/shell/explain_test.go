@@ -46,7 +46,7 @@ func TestExplainShows(t *testing.T) {
 		if got := out.Take(); !strings.HasSuffix(got, k.want) {
 			t.Errorf("%s: got\n%s\nwant\n%s", k.line, got, k.want)
 		}
-		if (err == nil) != (k.fault == "") || err != nil && !strings.Contains(err.Error(), k.fault) {
+		if (err == nil) != (k.fault == "") || (err != nil && !strings.Contains(err.Error(), k.fault)) {
 			t.Errorf("%s: %v, want %q", k.line, err, k.fault)
 		}
 	}

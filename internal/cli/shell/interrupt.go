@@ -96,7 +96,7 @@ func (t *task) awaitUnanswered() {
 // could take a lock, and the cleanup of an earlier wait for it would release it.
 func (s *Session) awaitCleanups(t *task) error {
 	pending := func(other *task) bool {
-		return other.cleaning || len(other.cleanups) > 0 && other.ctx.Err() != nil
+		return other.cleaning || (len(other.cleanups) > 0 && other.ctx.Err() != nil)
 	}
 	for slices.ContainsFunc(t.proc.tasks, pending) {
 		err := t.wait(func(wake func()) { s.work.afterCleanup = append(s.work.afterCleanup, wake) })

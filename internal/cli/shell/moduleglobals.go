@@ -65,7 +65,7 @@ func (a *absentNames) add(name string, until time.Time) {
 // moduleGlobal returns the object or nil, for a global that is not in the cached catalog.
 func (s *Session) moduleGlobal(l *lua.LState, name string) lua.LValue {
 	until, wasAbsent := s.absent.until[name]
-	if s.declared[name] || wasAbsent && s.now().Before(until) {
+	if s.declared[name] || (wasAbsent && s.now().Before(until)) {
 		return lua.LNil
 	}
 	err := s.lookUp(l, name)

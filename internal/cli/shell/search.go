@@ -280,7 +280,7 @@ func (s *Search) trim() {
 	if s.limit == 0 {
 		return
 	}
-	for len(matches) > s.limit || len(matches) > 1 && s.bytes > s.bytesMax {
+	for len(matches) > s.limit || (len(matches) > 1 && s.bytes > s.bytesMax) {
 		last := len(matches) - 1
 		s.bytes -= matches[last].bytes()
 		matches = slices.Delete(matches, last, last+1)
@@ -301,7 +301,7 @@ func (s *Search) Result() SearchResult {
 		return result
 	}
 	for _, e := range s.expressions() {
-		evaluated := result.Matched > 0 || e == s.filter && result.Searched > 0
+		evaluated := result.Matched > 0 || (e == s.filter && result.Searched > 0)
 		for _, f := range e.fields {
 			if evaluated && !f.found && !slices.Contains(result.Absent, f.name) {
 				result.Absent = append(result.Absent, f.name)

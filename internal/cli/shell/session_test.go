@@ -323,7 +323,7 @@ func TestUnawaitedFailure(t *testing.T) {
 		if err == nil {
 			err = s.Drain(t.Context(), true)
 		}
-		if (err == nil) != (want == "") || err != nil && !strings.HasPrefix(err.Error(), want) {
+		if (err == nil) != (want == "") || (err != nil && !strings.HasPrefix(err.Error(), want)) {
 			t.Errorf("%s: got %v, want %q", code, err, want)
 		}
 	}

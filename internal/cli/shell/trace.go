@@ -34,7 +34,7 @@ func luaTrace(stack string) string {
 		if m != nil && m[3] == "function <"+m[1]+":0>" { // gopher-lua reports a chunk called from Go as a function at line 0
 			m[3] = "main chunk"
 		}
-		if m == nil || m[3] == "main chunk" && typed[m[1]] {
+		if m == nil || (m[3] == "main chunk" && typed[m[1]]) {
 			continue
 		}
 		if out = append(out, m[1]+":"+m[2]+": in "+m[3]); len(out) == traceLinesMax {

@@ -155,7 +155,7 @@ func TestWaitingSendsNoRequests(t *testing.T) {
 				s.sched.post(func() {
 					established := false
 					for w := range s.work.watches {
-						established = established || len(w.news.waiting) > 0 && w.index > 0
+						established = established || (len(w.news.waiting) > 0 && w.index > 0)
 					}
 					n <- established
 				})

@@ -159,7 +159,7 @@ func (v *View) nodeRows() [][]tty.Cell {
 	for i, n := range v.Nodes {
 		// Nodes with the same name are adjacent; add their ids, as render.WriteStatus does.
 		name := tty.Cell{Text: n.Name}
-		if i > 0 && v.Nodes[i-1].Name == n.Name || i+1 < len(v.Nodes) && v.Nodes[i+1].Name == n.Name {
+		if (i > 0 && v.Nodes[i-1].Name == n.Name) || (i+1 < len(v.Nodes) && v.Nodes[i+1].Name == n.Name) {
 			name.Text += " " + n.ID
 		}
 		if n.Role == "leader" {

@@ -39,7 +39,7 @@ type memoryGuard struct {
 func (g *memoryGuard) require(bytes int64) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.err != nil || bytes == 0 && time.Since(g.checked) < checkEvery {
+	if g.err != nil || (bytes == 0 && time.Since(g.checked) < checkEvery) {
 		return g.err
 	}
 	free := measure(g.free, bytes+reserveBytes)
@@ -59,7 +59,7 @@ func (g *memoryGuard) check() error { return g.require(0) }
 func (g *memoryGuard) afford(bytes int64) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.err != nil || bytes == 0 && time.Since(g.spared) < checkEvery {
+	if g.err != nil || (bytes == 0 && time.Since(g.spared) < checkEvery) {
 		return g.err
 	}
 	bytes = max(bytes, unknownRepairBytes)

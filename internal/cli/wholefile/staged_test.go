@@ -36,7 +36,7 @@ func TestNameNew(t *testing.T) {
 			if err := nameNew(tmp, path, link); !errors.Is(err, want) {
 				t.Errorf("%s: %v, want %v", name, err, want)
 			}
-			if b, err := os.ReadFile(path); err != nil || string(b) != "new" && want == nil || string(b) != "old" && want != nil {
+			if b, err := os.ReadFile(path); err != nil || (string(b) != "new" && want == nil) || (string(b) != "old" && want != nil) {
 				t.Errorf("%s: the file reads %q, %v", name, b, err)
 			}
 			if err := errors.Join(os.Remove(path), os.WriteFile(path, []byte("old"), 0o600)); err != nil {

@@ -44,7 +44,7 @@ func (c *checker) initUsesOthers(o *checked, reachable []reference) bool {
 		}
 	}
 	callsOut := func(r reference) bool { return r.call != nil || strings.HasSuffix(r.object, ".lua") }
-	return slices.ContainsFunc(own, isOther) || slices.ContainsFunc(own, callsOut) && slices.ContainsFunc(reachable, isOther)
+	return slices.ContainsFunc(own, isOther) || (slices.ContainsFunc(own, callsOut) && slices.ContainsFunc(reachable, isOther))
 }
 
 // renameInit renames the init that is defined on a line, which makes it a local method.

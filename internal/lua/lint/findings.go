@@ -84,5 +84,5 @@ func (when condition) holds(fn *checkedFunc, used methodUse, hasLocal bool) bool
 	case byLocal:
 		return false
 	}
-	return !hasLocal || used.inMachine(fn) && !byOthers
+	return !hasLocal || (used.inMachine(fn) && !byOthers)
 }

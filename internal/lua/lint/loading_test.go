@@ -23,7 +23,7 @@ func TestAssignmentsWhileLoading(t *testing.T) {
 	} {
 		findings := Check([]command.Script{{Name: "x.lua", Source: "local X, n = object 'x', 0\n" + source}}, nil)
 		rejected := len(findings) == 1 && strings.Contains(findings[0].Text, "top-level variable 'n'")
-		if allowed && len(findings) > 0 || !allowed && !rejected {
+		if (allowed && len(findings) > 0) || (!allowed && !rejected) {
 			t.Errorf("%s: %v", source, findings)
 		}
 	}

@@ -202,7 +202,7 @@ func (f *function) fold(e *ast.ArithmeticOpExpr) lua.LValue {
 	default:
 		return nil
 	}
-	if n != n || n == 0 && math.Signbit(float64(n)) { // a NaN's sign depends on the CPU, and the VM turns -0 into 0
+	if n != n || (n == 0 && math.Signbit(float64(n))) { // a NaN's sign depends on the CPU, and the VM turns -0 into 0
 		return nil
 	}
 	return n
@@ -446,7 +446,7 @@ func (f *function) list(l []ast.Expr, copied bool) (open bool) {
 			f.next(e)
 			continue
 		}
-		if _, call := e.(*ast.FuncCallExpr); f.d.Rest == nil || call && !copied {
+		if _, call := e.(*ast.FuncCallExpr); f.d.Rest == nil || (call && !copied) {
 			f.some(e, all)
 		} else {
 			f.rest(e)

@@ -201,7 +201,7 @@ func wordHint(lines []string) string {
 
 func isWord(c byte) bool {
 	digit := c >= '0' && c <= '9'
-	letter := c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z'
+	letter := (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z')
 	return c == '_' || digit || letter
 }
 

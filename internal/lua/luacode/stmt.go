@@ -353,7 +353,7 @@ func (f *function) spare(targets []target, v target) {
 	copied := -1
 	for i := range targets {
 		t := &targets[i]
-		if !t.field || t.at != v.at && t.key != v.at {
+		if !t.field || (t.at != v.at && t.key != v.at) {
 			continue
 		}
 		if copied < 0 {

@@ -29,7 +29,7 @@ func shift(x *big.Float, n int) *big.Float {
 // isNegligible reports whether x is so much smaller than y that adding it to y has no effect at the
 // precision refBits.
 func isNegligible(x, y *big.Float) bool {
-	return x.Sign() == 0 || y.Sign() != 0 && x.MantExp(nil) < y.MantExp(nil)-refBits
+	return x.Sign() == 0 || (y.Sign() != 0 && x.MantExp(nil) < y.MantExp(nil)-refBits)
 }
 
 // atanSeries sums the Taylor series of atan(x) if sign is -1, or that of atanh(x) if sign is 1.

@@ -126,7 +126,7 @@ func TestIntegers(t *testing.T) {
 		{0, 0, true, 0}, {-5, -5, true, -5}, {1.5, 0, false, 1}, {-1.5, 0, false, -1}, {math.NaN(), 0, false, 0}, {math.Inf(1), 0, false, clampMax}, {math.Inf(-1), 0, false, -clampMax},
 		{two63, 0, false, clampMax}, {-two63, math.MinInt64, true, -clampMax}, {1 << 62, 1 << 62, true, clampMax}, {1<<53 - 1, 1<<53 - 1, true, 1<<53 - 1}, {1e300, 0, false, clampMax},
 	} {
-		if i, ok := Integer(c.f); ok != c.ok || ok && i != c.i {
+		if i, ok := Integer(c.f); ok != c.ok || (ok && i != c.i) {
 			t.Errorf("Integer(%v) = %v, %v", c.f, i, ok)
 		}
 		if got := ClampInt(c.f); got != c.clamp {

@@ -289,7 +289,7 @@ func (p *jsonParser) value() (opened bool, err error) {
 			return false, err
 		}
 		return false, p.h.String(s)
-	case c == '-' || c >= '0' && c <= '9':
+	case c == '-' || (c >= '0' && c <= '9'):
 		return false, p.number()
 	case p.word("null"):
 		return false, p.h.Null()
@@ -302,7 +302,7 @@ func (p *jsonParser) value() (opened bool, err error) {
 }
 
 func (p *jsonParser) push(l jsonKeys) error {
-	if len(p.open) == jsonDepthMax && !p.lenient || len(p.open) == lenientDepthMax {
+	if (len(p.open) == jsonDepthMax && !p.lenient) || len(p.open) == lenientDepthMax {
 		return p.fail(p.i, "nested too deep")
 	}
 	p.i++
@@ -324,7 +324,7 @@ func (p *jsonParser) number() error {
 		p.i++
 	}
 	end, n := skipDigits(p.s, p.i)
-	if n == 0 || n > 1 && p.s[p.i] == '0' {
+	if n == 0 || (n > 1 && p.s[p.i] == '0') {
 		return p.fail(at, "malformed number")
 	}
 	if end < len(p.s) && p.s[end] == '.' {

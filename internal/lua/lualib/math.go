@@ -125,7 +125,7 @@ func Pow(x, y float64) float64 {
 	l := logDD(x)
 	// |log x| >= 2^-53, so any |y| > 2^64 overflows or underflows the result. For smaller
 	// y, the product with l cannot overflow.
-	if e := float64(l.hi * y); e > expMax+1 || math.Abs(y) > 0x1p64 && e > 0 {
+	if e := float64(l.hi * y); e > expMax+1 || (math.Abs(y) > 0x1p64 && e > 0) {
 		return math.Inf(int(sign))
 	} else if e < expMin-1 || math.Abs(y) > 0x1p64 {
 		return math.Copysign(0, sign)

@@ -223,7 +223,7 @@ func TestExactMath(t *testing.T) {
 			t.Fatalf("fmod(%v, %v) = %v, want %v", x, y, got, want)
 		}
 		m, e := Frexp(x)
-		if wm, we := math.Frexp(x); !sameFloat(m, wm) || x-x == 0 && e != we {
+		if wm, we := math.Frexp(x); !sameFloat(m, wm) || (x-x == 0 && e != we) {
 			t.Fatalf("frexp(%v) = %v, %v", x, m, e)
 		}
 		n := r.Int(-2200, 2200)

@@ -18,14 +18,14 @@ type testMeter struct {
 
 func (m *testMeter) Steps(n int) error {
 	m.steps += n
-	if n < 0 || m.maxSteps > 0 && m.steps > m.maxSteps {
+	if n < 0 || (m.maxSteps > 0 && m.steps > m.maxSteps) {
 		return errBudget
 	}
 	return nil
 }
 
 func (m *testMeter) Bytes(n int) error {
-	if n < 0 || n == math.MaxInt || m.maxBytes > 0 && m.bytes+n > m.maxBytes {
+	if n < 0 || n == math.MaxInt || (m.maxBytes > 0 && m.bytes+n > m.maxBytes) {
 		return errBudget
 	}
 	m.bytes += n

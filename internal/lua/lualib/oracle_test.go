@@ -52,7 +52,7 @@ func TestPatternOracle(t *testing.T) {
 		m, ok, err := Find(&testMeter{}, s, p, 1, false)
 		// Skip patterns that may have a back reference to a position capture. Such a reference
 		// never matches in Lua 5.1, but gopher-lua treats it as an empty string.
-		if err != nil || strings.Contains(p, "()") && strings.Contains(p, "%1") {
+		if err != nil || (strings.Contains(p, "()") && strings.Contains(p, "%1")) {
 			continue
 		}
 		top := l.GetTop()

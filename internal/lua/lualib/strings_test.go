@@ -104,7 +104,7 @@ func TestMergeSort(t *testing.T) {
 			t.Fatal(err)
 		}
 		for i := 1; i < n; i++ {
-			if a[i].key < a[i-1].key || a[i].key == a[i-1].key && a[i].at < a[i-1].at {
+			if a[i].key < a[i-1].key || (a[i].key == a[i-1].key && a[i].at < a[i-1].at) {
 				t.Fatalf("not sorted, or not stable: %v", a)
 			}
 		}
@@ -132,7 +132,7 @@ func TestMergeSort(t *testing.T) {
 			}
 			return r.Int(0, 1) == 0, nil
 		})
-		if !whole(a) || err != nil && err != lies {
+		if !whole(a) || (err != nil && err != lies) {
 			t.Fatalf("after %d comparisons: %v, %v", stop, err, a)
 		}
 	}

@@ -18,7 +18,7 @@ func (w *generator) expression(k kind, depth int) string {
 }
 
 func (w *generator) number(depth int) string {
-	if v := w.randomVariable(number); v != "" && (depth <= 0 && !w.chance(4) || w.chance(4)) {
+	if v := w.randomVariable(number); v != "" && ((depth <= 0 && !w.chance(4)) || w.chance(4)) {
 		return v
 	}
 	if depth <= 0 {
@@ -91,7 +91,7 @@ func (w *generator) sideEffect() string {
 func (w *generator) paren(depth int) string { return "(" + w.text(depth) + ")" }
 
 func (w *generator) text(depth int) string {
-	if v := w.randomVariable(text); v != "" && (depth <= 0 && !w.chance(4) || w.chance(4)) {
+	if v := w.randomVariable(text); v != "" && ((depth <= 0 && !w.chance(4)) || w.chance(4)) {
 		return v
 	}
 	if depth <= 0 {
@@ -128,7 +128,7 @@ func (w *generator) text(depth int) string {
 // anyValue returns a Lua expression that may evaluate to nil, a boolean, a number or a string.
 // Comparisons and logical operators may appear in any position within the expression.
 func (w *generator) anyValue(depth int) string {
-	if v := w.randomVariable(anyScalar); v != "" && (depth <= 0 && !w.chance(3) || w.chance(5)) {
+	if v := w.randomVariable(anyScalar); v != "" && ((depth <= 0 && !w.chance(3)) || w.chance(5)) {
 		return v
 	}
 	if depth <= 0 {

@@ -133,7 +133,7 @@ func (w *generator) local() {
 // assigned to v. Without that code, a number or a string could grow without limit in a loop.
 func (w *generator) limitSize(k kind, v, e string) {
 	switch {
-	case k == number && strings.ContainsAny(e, "*^(") || k == number && w.repetitions > 1:
+	case (k == number && strings.ContainsAny(e, "*^(")) || (k == number && w.repetitions > 1):
 		w.line("if %s > 1e6 or %s < -1e6 then %s = %s %% 1009 end", v, v, v, v)
 	case k == text && strings.ContainsAny(e, ".("):
 		w.line("if #%s > 60 then %s = %s:sub(1, 9) end", v, v, v)

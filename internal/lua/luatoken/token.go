@@ -158,11 +158,11 @@ func leading(source string, matches func(byte) bool) string {
 	return source[:end]
 }
 
-func isSpace(c byte) bool { return c == ' ' || '\t' <= c && c <= '\r' }
+func isSpace(c byte) bool { return c == ' ' || ('\t' <= c && c <= '\r') }
 
 func isDigit(c byte) bool { return '0' <= c && c <= '9' }
 
 func isWord(c byte) bool {
-	letter := 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z'
+	letter := ('a' <= c && c <= 'z') || ('A' <= c && c <= 'Z')
 	return c == '_' || letter || isDigit(c)
 }

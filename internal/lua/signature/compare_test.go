@@ -48,7 +48,7 @@ func TestCompare(t *testing.T) {
 	} {
 		was, wasTypes := read(c.was)
 		is, isTypes := read(c.is)
-		if fits, unchecked := Compare(was, wasTypes, is, isTypes); fits != c.fits || fits && unchecked {
+		if fits, unchecked := Compare(was, wasTypes, is, isTypes); fits != c.fits || (fits && unchecked) {
 			t.Errorf("%s to %s: fits is %v, unchecked is %v", c.was, c.is, fits, unchecked)
 		}
 	}

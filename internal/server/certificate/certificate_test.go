@@ -45,7 +45,7 @@ func TestUnusableCertificates(t *testing.T) {
 	} {
 		file := filepath.Join(t.TempDir(), "cert.pem")
 		writeSelfSigned(t, file, &c.template)
-		if got := certificateWarnings(t, file); c.want == "" && got != "" || c.want != "" && strings.Count(got, c.want) != 1 {
+		if got := certificateWarnings(t, file); (c.want == "" && got != "") || (c.want != "" && strings.Count(got, c.want) != 1) {
 			t.Errorf("logged %q, want %q", got, c.want)
 		}
 	}
@@ -133,7 +133,7 @@ func TestUnusableCertificateChains(t *testing.T) {
 		if err := os.WriteFile(file, []byte(start+c.rest), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if got := certificateWarnings(t, file); c.want == "" && got != "" || c.want != "" && strings.Count(got, c.want) != 1 {
+		if got := certificateWarnings(t, file); (c.want == "" && got != "") || (c.want != "" && strings.Count(got, c.want) != 1) {
 			t.Errorf("%s: logged %q, want %q", name, got, c.want)
 		}
 	}

@@ -50,7 +50,7 @@ func TestFormsOfFiles(t *testing.T) {
 				t.Fatal(err)
 			}
 			_, err = load(c.chain, c.key)
-			if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+			if (err == nil) != (c.want == "") || (err != nil && !strings.Contains(err.Error(), c.want)) {
 				t.Errorf("at the start: got the error %v, want %q", err, c.want)
 			}
 			running.Reload()

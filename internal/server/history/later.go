@@ -28,11 +28,11 @@ func (p *Past) LaterCalls(ctx context.Context, objects []string, after uint64) (
 	tracer := luafsm.NewTracer(m)
 	count := func(cmd []byte, effect *luafsm.Effect) error {
 		c, _ := command.Decode(cmd) // an unreadable one has no kind
-		if effect.Index <= after || c.Kind != command.Call && c.Kind != command.Exec {
+		if effect.Index <= after || (c.Kind != command.Call && c.Kind != command.Exec) {
 			return nil
 		}
 		changed := slices.ContainsFunc(effect.Writes, func(path []lua.LValue) bool { return named[path[0].String()] })
-		changed = changed || len(effect.Cancelled) > 0 && named[c.Object]
+		changed = changed || (len(effect.Cancelled) > 0 && named[c.Object])
 		for id := effect.TimerBefore + 1; id <= effect.TimerAfter && !changed; id++ {
 			timer, _ := tracer.Timer(id)
 			changed = named[timer.Object]

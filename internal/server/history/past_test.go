@@ -275,7 +275,7 @@ func TestGapInHistory(t *testing.T) {
 	for _, index := range []uint64{1, from - 1, from, from + 1, to - 1, to, to + 1, first - 1, first, first + 1, last} {
 		var missing *MissingError
 		m, err := p.At(ctx, index)
-		if gone := index > from && index < first; gone && !errors.As(err, &missing) || !gone && (err != nil || m.Digest() != w.digests[index]) {
+		if gone := index > from && index < first; (gone && !errors.As(err, &missing)) || (!gone && (err != nil || m.Digest() != w.digests[index])) {
 			t.Fatalf("at %d, missing are %d to %d: %v", index, from+1, first-1, err)
 		}
 		// The error names the whole gap, even if the replay starts from a snapshot within it.
@@ -291,7 +291,7 @@ func TestGapInHistory(t *testing.T) {
 			t.Fatalf("check at %d, missing are %d to %d: %v %v %v", index, from+1, to, verified, err, p.Doubts)
 		}
 		then, err := p.IndexAt(startTimeMs + 1000*int64(index))
-		if gone := index >= from && index <= to; gone && !errors.As(err, &missing) || !gone && (err != nil || then != index) {
+		if gone := index >= from && index <= to; (gone && !errors.As(err, &missing)) || (!gone && (err != nil || then != index)) {
 			t.Fatalf("second %d is %d, missing are %d to %d: %v", index, then, from+1, to, err)
 		}
 	}

@@ -114,7 +114,7 @@ func (t *tally) irrelevant(c command.Command, now, was luafsm.Outcome) bool {
 	if t.callsEdited(c) {
 		return false
 	}
-	if kind, _ := differ(now.Result, was.Result); len(t.edited) == 0 || kind == "" && now.State == was.State {
+	if kind, _ := differ(now.Result, was.Result); len(t.edited) == 0 || (kind == "" && now.State == was.State) {
 		return true
 	}
 	return slices.ContainsFunc(was.Setup.Scripts(), func(then command.Script) bool {

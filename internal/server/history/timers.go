@@ -46,7 +46,7 @@ func (p *Past) firePending(ctx context.Context, m *luafsm.Machine, d *command.De
 	m.UnparkTimers()
 	tried := newFiring(m)
 	groups, failed, err := r.fire(ctx, tried, d)
-	if err != nil || r.Fired == 0 || len(failed) == 0 && !compare {
+	if err != nil || r.Fired == 0 || (len(failed) == 0 && !compare) {
 		return r, err
 	}
 	old, err := p.At(ctx, index)

@@ -44,7 +44,7 @@ func liveOf(t *testing.T, cl *client.Client, method string) *client.Live {
 func checkLiveValue(t *testing.T, l *client.Live, want string) {
 	t.Helper()
 	value, err := l.Get(t.Context())
-	if err != nil && !strings.Contains(err.Error(), want) || err == nil && fmt.Sprint(value) != want {
+	if (err != nil && !strings.Contains(err.Error(), want)) || (err == nil && fmt.Sprint(value) != want) {
 		t.Fatalf("got %v, %v; want %s", value, err, want)
 	}
 }

@@ -147,7 +147,7 @@ func (w *watcher) checkCounts(from, to int64) {
 }
 
 func hasValue(e client.WatchEvent, want int64) bool {
-	return e.Kind == client.WatchValue && e.Value == want || e.Kind == client.WatchChanged && e.Changes[0].Value == want
+	return (e.Kind == client.WatchValue && e.Value == want) || (e.Kind == client.WatchChanged && e.Changes[0].Value == want)
 }
 
 // The leader dies while clients increment a counter. The test checks three watches.

@@ -37,7 +37,7 @@ func TestNonLoopbackAddressRequiresKey(t *testing.T) {
 	} {
 		conf := Config{Name: "n1", Addr: tc.addr, Advertise: tc.advertise}
 		err := conf.complete()
-		if tc.wantErr == "" && err != nil || tc.wantErr != "" && (!errors.Is(err, ErrConfig) || !strings.Contains(err.Error(), tc.wantErr+" is reachable from other hosts")) {
+		if (tc.wantErr == "" && err != nil) || (tc.wantErr != "" && (!errors.Is(err, ErrConfig) || !strings.Contains(err.Error(), tc.wantErr+" is reachable from other hosts"))) {
 			t.Errorf("%s, %s: %v", tc.addr, tc.advertise, err)
 		}
 		for _, conf := range []Config{{Insecure: true}, {KeyFile: key}} {

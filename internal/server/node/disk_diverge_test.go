@@ -177,7 +177,7 @@ func testDivergence(t *testing.T, role string) {
 		return err == nil && d != nil && slices.Contains(recorded, persist.Divergence{From: raft.Index(d.After), To: raft.Index(d.HealedBy)})
 	})
 	v, err := direct.Query(ctx, "counter", "get")
-	if got := mustSingleValue(t, v, err).(int64); got > int64(calls) || role == "follower" && got != int64(calls) {
+	if got := mustSingleValue(t, v, err).(int64); got > int64(calls) || (role == "follower" && got != int64(calls)) {
 		t.Errorf("%d after %d calls", got, calls)
 	}
 }

@@ -43,7 +43,7 @@ func TestFullDisksOfOutgoingVoters(t *testing.T) {
 				others = append(others, gossip.Member{Name: name, Meta: gossip.Meta{ID: raft.ID(1002 + i), Full: i < full}})
 			}
 			n.book.setGossip(others)
-			if got := l.othersFull(joint); !strings.HasPrefix(got, want) || want == "" && got != "" {
+			if got := l.othersFull(joint); !strings.HasPrefix(got, want) || (want == "" && got != "") {
 				t.Errorf("%d full disks: %q, want %q", full, got, want)
 			}
 		}

@@ -67,7 +67,7 @@ func TestChannelsFollowTheProtocolVersion(t *testing.T) {
 			for seen, deadline := map[raft.MessageKind]bool{}, time.Now().Add(patience); len(seen) < 2; {
 				select {
 				case f := <-frames:
-					if want := version == 5 && f.IsBulk(); f.bulk != want || f.Ping != nil && version == 4 {
+					if want := version == 5 && f.IsBulk(); f.bulk != want || (f.Ping != nil && version == 4) {
 						t.Fatalf("protocol %d: received %+v", version, f)
 					}
 					if f.Raft != nil {

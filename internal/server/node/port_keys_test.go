@@ -256,7 +256,7 @@ func TestKeyIsReplacedWhileAPeerIsDialed(t *testing.T) {
 		// announces that it will reconnect, in this case with the new key.
 		for m := (wire.PeerMessage{}); !m.Again; {
 			frame, err := r.Next()
-			if m, _ = wire.DecodePeer(frame); err != nil || !m.Again && m.Ping == nil {
+			if m, _ = wire.DecodePeer(frame); err != nil || (!m.Again && m.Ping == nil) {
 				t.Fatalf("%+v %v", m, err)
 			}
 		}

@@ -80,7 +80,7 @@ func (l *loop) leave() {
 	switch {
 	case s == nil:
 	case r == nil && l.cfg.Data == "" && time.Since(l.askedAt) < admissionWait:
-	case r == nil || !l.reachesQuorum() && r.IsLeader(): // no successor could be elected
+	case r == nil || (!l.reachesQuorum() && r.IsLeader()): // no successor could be elected
 		s.done.set()
 	case r.IsLeader():
 		if to := l.successor(); to == 0 {

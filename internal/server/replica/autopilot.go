@@ -75,7 +75,7 @@ func nextChange(r roster) (raft.ConfigChange, string) {
 		// An even number of voters tolerates no more failures than the odd number below it,
 		// yet has one more node that can fail. So an even number is allowed only if it is
 		// the target or an intermediate step.
-		if n := len(voters) + 1; n == r.voters || n < r.voters && (n%2 == 1 || len(stable) > 1) {
+		if n := len(voters) + 1; n == r.voters || (n < r.voters && (n%2 == 1 || len(stable) > 1)) {
 			return raft.ConfigChange{Promote: []raft.ID{best.ID}}, fmt.Sprintf("promoting %s to voter; the cluster will have %d voters (target: %d)", best.Name, n, r.voters)
 		}
 	}

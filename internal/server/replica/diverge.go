@@ -211,7 +211,7 @@ func (r *Replica) tellDigest(x *digestCheck) {
 
 func votes(c raft.Configuration, id raft.ID) bool {
 	m, ok := c.Member(id)
-	return ok && m.Role == raft.Voter || slices.Contains(c.Outgoing, id)
+	return (ok && m.Role == raft.Voter) || slices.Contains(c.Outgoing, id)
 }
 
 // has reports whether the given voter's digest in x equals sum.

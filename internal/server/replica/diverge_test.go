@@ -283,7 +283,7 @@ func TestDigestsKept(t *testing.T) {
 	}
 	for i := raft.Index(0); i < last+5; i++ {
 		got, there := d.find(i), i%2 == 1 && i <= last
-		if got.Found && (!there || got.Sum != [16]byte{byte(i), byte(i >> 8)}) || !got.Found && there && i > last-2*digestsKept {
+		if (got.Found && (!there || got.Sum != [16]byte{byte(i), byte(i >> 8)})) || (!got.Found && there && i > last-2*digestsKept) {
 			t.Fatalf("at %d: %+v", i, got)
 		}
 	}

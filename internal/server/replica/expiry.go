@@ -98,7 +98,7 @@ func (r *Replica) periodSnapshotDue() bool {
 
 // needsEntry reports whether this member's expiry waits for an entry, at a time on the log clock.
 func (r *Replica) needsEntry(clock int64) bool {
-	return r.periodEnded(clock) || r.cfg.PeriodMs > 0 && r.applied.SessionsExpired
+	return r.periodEnded(clock) || (r.cfg.PeriodMs > 0 && r.applied.SessionsExpired)
 }
 
 // expiryTickDue reports whether the leader must log an entry, for itself or for a follower.

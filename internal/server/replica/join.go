@@ -19,7 +19,7 @@ import (
 func (r *Replica) JoinRequest() *raft.Member {
 	config, me := r.raft.Configuration(), r.cfg.Self
 	listed, in := config.Member(me.ID)
-	if in && r.raft.Leader() != 0 && listed.Addr == me.Addr || config.WasRemoved(me.ID) {
+	if (in && r.raft.Leader() != 0 && listed.Addr == me.Addr) || config.WasRemoved(me.ID) {
 		return nil
 	}
 	if me.Role == raft.Voter {

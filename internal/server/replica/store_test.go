@@ -143,7 +143,7 @@ func TestSavedDataSurvivesPowerFailure(t *testing.T) {
 			}
 			m.Crash(seed)
 			_, rec := openSmallStore(t, m)
-			if len(rec.Entries) != len(c.save.Entries) || c.save.HardState != nil && !reflect.DeepEqual(rec.HardState, *c.save.HardState) {
+			if len(rec.Entries) != len(c.save.Entries) || (c.save.HardState != nil && !reflect.DeepEqual(rec.HardState, *c.save.HardState)) {
 				t.Fatalf("%s, seed %d: there is %+v, %d entries", name, seed, rec.HardState, len(rec.Entries))
 			}
 		}

@@ -36,7 +36,7 @@ func InitialValue(q *luafsm.Querier, v *luafsm.Version, query []byte, mustExist 
 	switch {
 	case err == nil && res.Code == command.CodeOK:
 		return buf, true
-	case err != nil || exhausted || res.Code == command.CodeNotFound && mustExist:
+	case err != nil || exhausted || (res.Code == command.CodeNotFound && mustExist):
 		return buf, false
 	}
 	return command.AppendOK(buf[:0], uint64(v.Index()), codec.AppendNil(codec.AppendArrayLen(nil, 1))), true

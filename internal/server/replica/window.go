@@ -64,7 +64,7 @@ type unforwarded struct {
 // request can be sent at once.
 func (r *Replica) holdBack(t Ticket, req wire.Request) bool {
 	f := &r.forwarding
-	free := len(req.Payload) < heldBytesMin || len(f.turns) == 0 && f.window.admits(f.bytes)
+	free := len(req.Payload) < heldBytesMin || (len(f.turns) == 0 && f.window.admits(f.bytes))
 	if free && len(f.turns) == 0 {
 		return false
 	}

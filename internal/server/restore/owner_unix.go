@@ -48,7 +48,7 @@ func chownTree(dir string, owner *syscall.Stat_t) error {
 		if err != nil {
 			return err
 		}
-		if s := info.Sys().(*syscall.Stat_t); s.Uid != 0 || !info.IsDir() && s.Nlink > 1 {
+		if s := info.Sys().(*syscall.Stat_t); s.Uid != 0 || (!info.IsDir() && s.Nlink > 1) {
 			return nil
 		}
 		return root.Lchown(name, int(owner.Uid), int(owner.Gid))

@@ -54,7 +54,7 @@ func (w *chunkWriter) setEmpty(p path, like *state.Table) {
 func survivesEncoding(t *state.Table) bool {
 	count := t.Count(nil)
 	filledList := t.IsList() && count > 0
-	if filledList || t.IsMap() && (count == 0 || count != t.Len(nil)) {
+	if filledList || (t.IsMap() && (count == 0 || count != t.Len(nil))) {
 		return false
 	}
 	survives := true

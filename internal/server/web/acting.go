@@ -47,7 +47,7 @@ func (o *options) parseActing(header http.Header, query url.Values) (err error) 
 	o.visitor = o.proxied || fromBrowser(header)
 	// A proxy either adds acting=true or uses its own form. Any further acting=true comes from a
 	// client that has named a user, and the proxy has replaced that name.
-	if replaced := len(declared) > 1 || o.proxied && len(declared) > 0; replaced && header.Get(expectedHeader) == "" {
+	if replaced := len(declared) > 1 || (o.proxied && len(declared) > 0); replaced && header.Get(expectedHeader) == "" {
 		return badArgument("a proxy has replaced the header %s; to require a user, send %s", actingHeader, expectedHeader)
 	}
 	return nil

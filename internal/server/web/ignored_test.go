@@ -24,7 +24,7 @@ func TestProxyIgnoresUserName(t *testing.T) {
 		r, w := httptest.NewRequest("GET", "http://localhost"+c.path, nil), httptest.NewRecorder()
 		r.SetBasicAuth(c.user, "secret")
 		proxy.http.Handler.ServeHTTP(w, r)
-		if got := w.Header().Get(warningHeader); w.Code != 200 || !strings.Contains(got, c.want) || c.want == "" && got != "" {
+		if got := w.Header().Get(warningHeader); w.Code != 200 || !strings.Contains(got, c.want) || (c.want == "" && got != "") {
 			t.Errorf("%s as %q: got %d and the warning %q, want %q", c.path, c.user, w.Code, got, c.want)
 		}
 	}

@@ -73,7 +73,7 @@ func (s *Server) postSync(w http.ResponseWriter, r *http.Request, a *account, o 
 	found, _ := s.streams.Load(r.PathValue("stream"))
 	stream, ok := found.(syncer)
 	isLease := stream.lease != nil // a visitor who has logged out may act for nobody
-	if !ok || !o.mayUse(a, stream.owner) || isLease && o.acting != stream.owner.acting {
+	if !ok || !o.mayUse(a, stream.owner) || (isLease && o.acting != stream.owner.acting) {
 		return notFound("no such stream on this node")
 	}
 	if isLease {

@@ -132,7 +132,7 @@ func (sh *sharedStream) run() {
 // mustEnd reports whether the node lags or the user has changed.
 func (sh *sharedStream) mustEnd() bool {
 	local := sh.a.server.node
-	return local != nil && (local.Lags() || sh.a.user.Name != "" && !local.LoggedIn(sh.a.user))
+	return local != nil && (local.Lags() || (sh.a.user.Name != "" && !local.LoggedIn(sh.a.user)))
 }
 
 // inTurn calls write once nobody else is writing, unless ctx ends first.

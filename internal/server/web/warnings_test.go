@@ -49,7 +49,7 @@ func TestWarningHeader(t *testing.T) {
 			heads = append(heads, c.head)
 		}
 		status, got := s.warningsOf(c.request, c.body, heads...)
-		if status >= 300 || !strings.Contains(got, c.want) || c.want == "" && got != "" {
+		if status >= 300 || !strings.Contains(got, c.want) || (c.want == "" && got != "") {
 			t.Errorf("%s %s: got %d with the warnings %q, want %q", c.request, c.head, status, got, c.want)
 		}
 	}

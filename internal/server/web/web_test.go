@@ -341,7 +341,7 @@ func TestBatch(t *testing.T) {
 		t.Fatalf("%d answers", len(answers))
 	}
 	for i, a := range answers {
-		if want := `{"values":[null],"index":`; i%100 != 99 && !strings.HasPrefix(a, want) || i%100 == 99 && !strings.Contains(a, `"code":"not_found"`) {
+		if want := `{"values":[null],"index":`; (i%100 != 99 && !strings.HasPrefix(a, want)) || (i%100 == 99 && !strings.Contains(a, `"code":"not_found"`)) {
 			t.Fatalf("line %d: %s", i+1, a)
 		}
 	}

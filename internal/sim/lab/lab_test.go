@@ -117,7 +117,7 @@ func TestControl(t *testing.T) {
 	}
 	began := w.Elapsed()
 	_, err := c.Exec(context.Background(), wire.OpPropose, wire.Linearizable, inc())
-	if e, ok := err.(*command.Error); !ok || e.Code != command.CodeTimeout && e.Code != command.CodeNoLeader {
+	if e, ok := err.(*command.Error); !ok || (e.Code != command.CodeTimeout && e.Code != command.CodeNoLeader) {
 		t.Errorf("without a majority: %v", err)
 	}
 	if took := w.Elapsed() - began; took < callTimeout || took > callTimeout+time.Second {

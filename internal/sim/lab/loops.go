@@ -53,7 +53,7 @@ func (l *timerLoops) TimerEnded(call luafsm.TimerCall) {
 	}
 	l.setAt = call.Clock
 	l.delays[next.ID] = next.Seconds
-	if late := next.Seconds < 0; !late || continues && next.Seconds <= before {
+	if late := next.Seconds < 0; !late || (continues && next.Seconds <= before) {
 		l.count(call, late)
 	}
 }

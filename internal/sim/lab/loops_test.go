@@ -36,7 +36,7 @@ func TestTimerLoops(t *testing.T) {
 			clock += int64(max(next.Seconds, 0) * 1000)
 		}
 		got := fmt.Sprint(w.Err())
-		if c.want == "" && w.Err() != nil || c.want != "" && !(strings.Contains(got, c.want) && strings.Contains(got, "acme0:charge")) {
+		if (c.want == "" && w.Err() != nil) || (c.want != "" && !(strings.Contains(got, c.want) && strings.Contains(got, "acme0:charge"))) {
 			t.Errorf("%s: got the error %s, want %q", c.name, got, c.want)
 		}
 	}

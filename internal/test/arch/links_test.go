@@ -29,7 +29,7 @@ func TestLinks(t *testing.T) {
 			return err
 		case d.IsDir() && path != dir && (strings.HasPrefix(d.Name(), ".") || d.Name() == "testdata" || d.Name() == "bin"):
 			return filepath.SkipDir
-		case d.IsDir() || !strings.HasSuffix(path, ".md") && !strings.HasSuffix(path, ".go"):
+		case d.IsDir() || (!strings.HasSuffix(path, ".md") && !strings.HasSuffix(path, ".go")):
 			return nil
 		}
 		text, err := os.ReadFile(path)

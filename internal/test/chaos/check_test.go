@@ -83,7 +83,7 @@ var registerModel = porcupine.Model{
 		if swapped {
 			now = in.value
 		}
-		return out.unknown || out.swapped == swapped && out.value == now, now
+		return out.unknown || (out.swapped == swapped && out.value == now), now
 	},
 	DescribeOperation: func(i, o any) string {
 		in, out := i.(input), o.(output)
@@ -105,7 +105,7 @@ func checkStale(staleOps, ops []porcupine.Operation) []string {
 	writeStarts := map[[2]string]int64{}
 	for _, op := range ops {
 		in, out := op.Input.(input), op.Output.(output)
-		if in.kind == set || in.kind == swap && (out.unknown || out.swapped) {
+		if in.kind == set || (in.kind == swap && (out.unknown || out.swapped)) {
 			writeStarts[[2]string{in.key, in.value}] = op.Call
 		}
 	}

@@ -176,7 +176,7 @@ func (l *links) relay(proxy *nodeProxy, accepted net.Conn) {
 	l.mu.Lock()
 	there, back := l.states[link{from, proxy.node}], l.states[link{proxy.node, from}]
 	l.relays[r] = true
-	if l.closed || there.cut && there.reject || back.cut && back.reject {
+	if l.closed || (there.cut && there.reject) || (back.cut && back.reject) {
 		l.closeRelay(r)
 	}
 	l.mu.Unlock()

@@ -262,7 +262,7 @@ func (w *worker) sendRegisterOp(in input) (output, error) {
 	switch in.kind {
 	case get:
 		mode := in.mode
-		if _, ok := mode.Within(); w.load.bug == staleAsLinearizable || ok && w.load.bug == staleAsBounded {
+		if _, ok := mode.Within(); w.load.bug == staleAsLinearizable || (ok && w.load.bug == staleAsBounded) {
 			mode = client.Stale
 		}
 		v, err := w.cl.Reading(mode).Query(ctx, "kv", "get", in.key)

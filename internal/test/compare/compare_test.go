@@ -84,7 +84,7 @@ func TestVerifyDetectsOneLostWrite(t *testing.T) {
 			}
 			c.record(w, s)
 		}
-		if err := c.verify(t.Context(), accounts); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+		if err := c.verify(t.Context(), accounts); (err == nil) != (want == "") || (err != nil && !strings.Contains(err.Error(), want)) {
 			t.Errorf("losing %q: got %v, want %q", lose, err, want)
 		}
 	}

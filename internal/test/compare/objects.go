@@ -296,7 +296,7 @@ func (s *objectStep) runInSyncsh(c *client.Client, object string, entries []int)
 		switch values, err := client.DecodeValues(r.values); {
 		case err != nil:
 			return err
-		case len(values) == 0 || values[0] == false || values[0] == nil && !s.sets:
+		case len(values) == 0 || values[0] == false || (values[0] == nil && !s.sets):
 			return fmt.Errorf("entry %d: the result is %v", entries[j], values)
 		case s.result != nil:
 			s.result(entries[j], values[0])

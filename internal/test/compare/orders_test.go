@@ -46,7 +46,7 @@ func TestCheckResponses(t *testing.T) {
 	} {
 		servers := []*shopServer{{responses: []response{one, c.ours}}, {responses: []response{one, c.theirs}}}
 		err := checkResponses(servers, []transaction{c.before, c.tx})
-		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+		if (err == nil) != (c.want == "") || (err != nil && !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: got %v, want %q", name, err, c.want)
 		}
 	}

@@ -397,7 +397,7 @@ func (s *appServer) checkStoredCalls(timesStored map[string]int) {
 		}
 	}
 	workers, interrupted := len(slices.Compact(slices.Sorted(slices.Values(s.records("worker"))))), len(s.records("interrupted"))
-	if workers <= 2 || s.interruptsCalls && interrupted == 0 {
+	if workers <= 2 || (s.interruptsCalls && interrupted == 0) {
 		s.fail("the faults did not happen: %d workers, %d interruptions", workers, interrupted)
 	}
 	s.t.Logf("%s: %d requests, %d calls, %d workers, %d interruptions", s.name, s.served.Load(), len(timesStored), workers, interrupted)

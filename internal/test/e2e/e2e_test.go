@@ -367,7 +367,7 @@ func TestStatusWithoutLeader(t *testing.T) {
 	c.await("a call that exits with code 3", func() bool {
 		err := exec.Command(binary, "call", "--timeout", "1s", "-c", last.addr, "counter", "inc").Run()
 		var exit *exec.ExitError
-		if !errors.As(err, &exit) || exit.ExitCode() != 3 && exit.ExitCode() != 4 {
+		if !errors.As(err, &exit) || (exit.ExitCode() != 3 && exit.ExitCode() != 4) {
 			t.Fatalf("a call: %v, want exit code 3", err)
 		}
 		return exit.ExitCode() == 3

@@ -233,7 +233,7 @@ func (h *history) checkHolders(lease string, tenures []*tenure, hadFault faultFi
 	for i, t := range tenures {
 		if i+1 < len(tenures) {
 			next := tenures[i+1].enter
-			if t.end.kind == "" || t.end.at.After(next.at) && !hadFault(pauses, t.enter.driver, next.at.Add(-helperTTL/10), t.end.at) {
+			if t.end.kind == "" || (t.end.at.After(next.at) && !hadFault(pauses, t.enter.driver, next.at.Add(-helperTTL/10), t.end.at)) {
 				h.report("overlap", t.enter.driver, "held %s with token %d from %v to %v, but %s entered with %d at %v", lease, t.enter.n, t.enter.at, t.end.at, next.driver, next.n, next.at)
 			}
 		}

@@ -42,7 +42,7 @@ func usesGoClient(writer string) bool { return writer == "go" || isLua(writer) }
 
 // waitsThroughOutages reports whether an operation of a driver must not fail in an outage.
 func waitsThroughOutages(driver, operation string) bool {
-	return operation == "worker" || !isLua(driver) && (operation == "gate" || operation == "watch")
+	return operation == "worker" || (!isLua(driver) && (operation == "gate" || operation == "watch"))
 }
 
 // checkWrites compares the reported outcome of each write with the calls that have run. With the
@@ -69,7 +69,7 @@ func (h *history) checkWrites() {
 	}
 	for _, r := range h.records {
 		n := runs[write{r.subject, r.n}]
-		if r.kind == "wrote" && n != 1 || r.kind == "refused" && n != 0 || r.kind == "unknown" && n > 1 {
+		if (r.kind == "wrote" && n != 1) || (r.kind == "refused" && n != 0) || (r.kind == "unknown" && n > 1) {
 			h.report("once", r.subject, "write %d ran %d times, but at %v it ended with: %s %s", r.n, n, r.at, r.kind, r.text)
 		}
 	}

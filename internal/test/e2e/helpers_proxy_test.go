@@ -95,7 +95,7 @@ func (p *proxy) serve(front net.Conn) {
 	}
 	head, _ := requests.Peek(len(wire.AppendPreamble(nil, wire.RoleClient)))
 	role, err := wire.ReadPreamble(bytes.NewReader(head))
-	if p.encrypted || err == nil && role != wire.RoleClient {
+	if p.encrypted || (err == nil && role != wire.RoleClient) {
 		go func() {
 			io.Copy(peerWriter{p, back}, requests)
 			back.Close()
@@ -117,13 +117,13 @@ func (p *proxy) serve(front net.Conn) {
 		}
 		time.Sleep(latency)
 		dropped := p.has(dropResponses)
-		for p.has(delayResponses) || dropped && p.has(dropResponses) {
+		for p.has(delayResponses) || (dropped && p.has(dropResponses)) {
 			time.Sleep(5 * time.Millisecond)
 		}
 		if dropped {
 			return
 		}
-		if p.has(truncateResponses) && (n > 10_000 && p.intN(2) == 0 || p.intN(5) == 0) {
+		if p.has(truncateResponses) && ((n > 10_000 && p.intN(2) == 0) || p.intN(5) == 0) {
 			front.Write(b[:p.intN(n)])
 			return
 		}

@@ -124,7 +124,7 @@ func TestNginxConfiguration(t *testing.T) {
 			n, err = response.Body.Read(b)
 			got += string(b[:n])
 		}
-		if response.StatusCode != status || !strings.Contains(got, want) || err != nil && err != io.EOF {
+		if response.StatusCode != status || !strings.Contains(got, want) || (err != nil && err != io.EOF) {
 			t.Errorf("%s %s %v: got %d %s (%v), want %d %s", method, path, header, response.StatusCode, got, err, status, want)
 		}
 	}

@@ -168,7 +168,7 @@ func upgradeUnderLoad(t *testing.T, released string) {
 		c.awaitTallyIncrease(500)
 		s := c.awaitHealthy(3)
 		heldBack := i > 0 && before < luafsm.MachineVersion
-		if old := len(c.nodes) - i; s.Machine != before || heldBack && len(s.UpgradeHeldBy) != old {
+		if old := len(c.nodes) - i; s.Machine != before || (heldBack && len(s.UpgradeHeldBy) != old) {
 			t.Errorf("with %d old nodes: machine version %d, held back by %v", old, s.Machine, s.UpgradeHeldBy)
 		}
 		// While the cluster has mixed versions, make calls first with an upgraded node as the

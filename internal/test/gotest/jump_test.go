@@ -38,7 +38,7 @@ func TestRepeatAfterJump(t *testing.T) {
 			if want := c.results[len(c.results)-1]; runs != len(c.results) || err != want {
 				t.Errorf("%d runs ended with %v, want %d and %v", runs, err, len(c.results), want)
 			}
-			if got := out.String(); !strings.Contains(got, c.says) || c.says == "" && got != "" {
+			if got := out.String(); !strings.Contains(got, c.says) || (c.says == "" && got != "") {
 				t.Errorf("printed %q, want %q", got, c.says)
 			}
 		})

@@ -51,7 +51,7 @@ func TestReport(t *testing.T) {
 			t.Fatal(err)
 		}
 		err := r.finish(c.ci)
-		if (err != nil) != (c.wantErr != "") || err != nil && !strings.Contains(err.Error(), c.wantErr) {
+		if (err != nil) != (c.wantErr != "") || (err != nil && !strings.Contains(err.Error(), c.wantErr)) {
 			t.Errorf("%s: error %v, want %q", name, err, c.wantErr)
 		}
 		if !strings.Contains(out.String(), c.want) || strings.Contains(out.String(), "detail of a passing test") {

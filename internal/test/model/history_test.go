@@ -90,7 +90,7 @@ func checkBlame(r *run, p *history.Past) error {
 	for _, s := range r.steps {
 		_, available := path.valueAfter(s)
 		exists := s.objects[path.object].Code != command.CodeNotFound
-		dropped = dropped || migrated && !exists
+		dropped = dropped || (migrated && !exists)
 		migrating = !available
 		migrated = migrated || migrating
 	}
@@ -130,7 +130,7 @@ func checkRehearse(r *run, p *history.Past) error {
 
 func changesCode(s step) bool {
 	c := s.command
-	return c.Kind.Deploys() || c.Kind == command.Upgrade || c.Kind == command.DropAll || c.Kind == command.Drop && slices.Contains(prototypes, c.Object)
+	return c.Kind.Deploys() || c.Kind == command.Upgrade || c.Kind == command.DropAll || (c.Kind == command.Drop && slices.Contains(prototypes, c.Object))
 }
 
 func rehearse(r *run, p *history.Past, scripts []command.Script, from, to raft.Index) error {

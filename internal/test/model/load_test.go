@@ -70,7 +70,7 @@ func (s step) loaded() bool { return s.command.CommitsLoad() && s.result.Code ==
 // else. It leaves out commits that migrate, because migrate may change any object.
 func checkLoads(r *run) error {
 	for i, s := range r.steps {
-		if s.command.Kind != command.Load || s.loaded() && s.reports("version") {
+		if s.command.Kind != command.Load || (s.loaded() && s.reports("version")) {
 			continue
 		}
 		for name, got := range s.objects {

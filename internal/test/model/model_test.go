@@ -47,14 +47,14 @@ var requiredSituations = map[string]func(s step) bool{
 	"a private method":              func(s step) bool { return strings.Contains(s.result.Message, "is private") },
 	"a conflicting deploy":          func(s step) bool { return strings.HasSuffix(s.result.Message, command.Conflict) },
 	"an evicted session":            func(s step) bool { return s.evictedSessions > 0 || *version < 5 },
-	"a load that migrates in steps": func(s step) bool { return s.loaded() && s.reports(command.InSteps) || *version < 7 },
+	"a load that migrates in steps": func(s step) bool { return (s.loaded() && s.reports(command.InSteps)) || *version < 7 },
 	"a build of indexes":            func(s step) bool { return s.building || *version < command.IndexesMachineVersion },
 	"a duplicate": func(s step) bool {
 		return strings.Contains(s.result.Message, "unique index") || *version < command.IndexesMachineVersion
 	},
 	"a stack overflow": func(s step) bool { return strings.Contains(s.result.Message, "stack overflow") },
 	"an upgrade during a migration": func(s step) bool {
-		return s.command.Kind == command.Upgrade && s.runningMigrations > 0 || *version == 2
+		return (s.command.Kind == command.Upgrade && s.runningMigrations > 0) || *version == 2
 	},
 }
 

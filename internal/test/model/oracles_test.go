@@ -159,7 +159,7 @@ func checkTimers(r *run) (pending map[any]string, err error) {
 			values := decode(e.Values)
 			setAt, method := valueAt(values, 1.0), valueAt(values, 2.0)
 			switch {
-			case e.Topic == "armed" && (method == "ring" || method == "cross" || method == "grow" && upgraded):
+			case e.Topic == "armed" && (method == "ring" || method == "cross" || (method == "grow" && upgraded)):
 				pending[setAt] = e.Object
 			case e.Topic == "disarmed":
 				ended[setAt] = e.Object
@@ -245,7 +245,7 @@ func checkStepwise(r *run) error {
 
 		accounts.stepwise, bonus.stepwise = true, random.IntN(4) > 0
 		if err := execute(stepwise, deploy(accounts.script(), bonus.script())).Err(); err != nil {
-			if bonus.payAtStep == 0 || bonus.stepwise && bonus.payAtStep > 1 || client.CodeOf(err) != command.CodeBadArgument {
+			if bonus.payAtStep == 0 || (bonus.stepwise && bonus.payAtStep > 1) || client.CodeOf(err) != command.CodeBadArgument {
 				return fmt.Errorf("after index %d, %+v is rejected: %w", e.Index, bonus, err)
 			}
 			continue

@@ -75,7 +75,7 @@ func generate(seed uint64, version int) *run {
 	g.commit(deploy(firstScripts()...))
 	batchMax := pick(g, 2, 4, 8)
 	for i := range entries {
-		if running, _ := g.m.Migrations(); g.m.Version() < version && (i >= upgradeAt && running > 0 || i == entries/2) {
+		if running, _ := g.m.Migrations(); g.m.Version() < version && ((i >= upgradeAt && running > 0) || i == entries/2) {
 			g.commit(command.AppendUpgrade(nil, version))
 			g.upgradeIndex = g.m.Index()
 		}

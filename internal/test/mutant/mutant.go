@@ -106,7 +106,7 @@ func Sources(read func(file string) ([]byte, error)) (map[string]string, error) 
 func change(source string, list []edit) (string, error) {
 	at := func(e edit) int { return strings.Index(source, e.old) }
 	for _, e := range list {
-		if n := strings.Count(source, e.old); n != 1 || at(e) > 0 && source[at(e)-1] != '\n' {
+		if n := strings.Count(source, e.old); n != 1 || (at(e) > 0 && source[at(e)-1] != '\n') {
 			return "", fmt.Errorf("mutant %s: the lines to replace must occur exactly once, found %d times:\n%s", e.bug, n, e.old)
 		}
 	}

@@ -227,7 +227,7 @@ func (o *operator) holdsNothing(c *client.Client) error {
 	transient := []string{"versions", "queries", "requests", "responses", "watches", "peers", "queues"}
 	for _, n := range s.Nodes {
 		for _, h := range n.Memory {
-			if h.Bytes < 0 || h.Bytes > 0 && slices.Contains(transient, h.Name) {
+			if h.Bytes < 0 || (h.Bytes > 0 && slices.Contains(transient, h.Name)) {
 				return fmt.Errorf("%s still holds %d bytes for %s", n.Name, h.Bytes, h.Name)
 			}
 		}

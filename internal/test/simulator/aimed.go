@@ -36,7 +36,7 @@ type ballot struct {
 
 // checkVoteKept checks that a member that has restarted can't vote again in the term of its last vote.
 func (m *member) checkVoteKept(stored raft.HardState) {
-	if v := m.lastVote; stored.Term < v.term || stored.Term == v.term && stored.Vote != v.candidate {
+	if v := m.lastVote; stored.Term < v.term || (stored.Term == v.term && stored.Vote != v.candidate) {
 		m.w.fail(voteKept, "%v voted for %d in term %d, but starts in term %d with vote %d", m, v.candidate, v.term, stored.Term, stored.Vote)
 	}
 }

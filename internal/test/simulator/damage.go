@@ -109,7 +109,7 @@ func (m *member) flipBit() {
 	if bit < 0 {
 		return
 	}
-	last = last || path == virtual.DataDir+"/"+file && bit/8 >= from && bit/8 < to
+	last = last || (path == virtual.DataDir+"/"+file && bit/8 >= from && bit/8 < to)
 	now, err := m.look()
 	switch {
 	case errors.Is(err, persist.ErrDamage), errors.Is(err, persist.ErrFormat), errors.Is(err, persist.ErrIdentity):

@@ -139,7 +139,7 @@ func (w *world) operate() {
 		if slices.Contains(config.Outgoing, m.id) {
 			continue // the member's vote still counts in the joint configuration (§4.3)
 		}
-		dismissed := removed || m.broken && !in
+		dismissed := removed || (m.broken && !in)
 		if dismissed && (!w.faults || m.broken || w.rng.IntN(2) == 0) {
 			m.retire() // retirement is delayed to check that a removed member cannot disrupt the cluster
 		}
@@ -187,7 +187,7 @@ func (w *world) remove() {
 	if _, in := config.Member(l.id); in && w.rng.IntN(3) == 0 {
 		m, _ = config.Member(l.id)
 	}
-	if config.Joint() || m.Role == raft.Voter && len(config.Voters()) == 1 {
+	if config.Joint() || (m.Role == raft.Voter && len(config.Voters()) == 1) {
 		return
 	}
 	if m.ID == l.id {

@@ -185,7 +185,7 @@ func (h *history) stamps(m *member, s *raft.Save) {
 		}
 		least, most := m.stamped.after(m)
 		most += max(m.Applied().Clock-m.stamped.clock, 0)
-		if m.stamped.term == e.Term && (head.Clock < least || head.Clock > most && m.stamped.settled) {
+		if m.stamped.term == e.Term && (head.Clock < least || (head.Clock > most && m.stamped.settled)) {
 			h.w.fail(clockSteady, "%v gives entry %d the clock %d, between %d and %d were right", m, e.Index, head.Clock, least, most)
 		}
 		h.w.vouchedFor(m, head.Clock)
@@ -540,7 +540,7 @@ func (h *history) check(m *member) {
 	if was != state {
 		w.log("%v is %v in term %d", m, state, term)
 	}
-	if state != raft.Leader || was == raft.Leader && wasTerm == term {
+	if state != raft.Leader || (was == raft.Leader && wasTerm == term) {
 		return
 	}
 	h.leads(m, term)

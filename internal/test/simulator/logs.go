@@ -104,7 +104,7 @@ func (h *history) taken(m *member, entries []raft.Entry, prev position) {
 		if known && was.prev.term == 0 {
 			was.prev.term = got.prev.term
 		}
-		otherPredecessor := was.prev.index != got.prev.index || got.prev.term != 0 && was.prev.term != got.prev.term
+		otherPredecessor := was.prev.index != got.prev.index || (got.prev.term != 0 && was.prev.term != got.prev.term)
 		if known && (was.sum != got.sum || otherPredecessor) {
 			h.w.fail(logMatching, "%v has entry %d/%d behind %d/%d, %v has another one there or behind %d/%d", m, at.index, at.term,
 				got.prev.index, got.prev.term, was.by, was.prev.index, was.prev.term)
@@ -183,7 +183,7 @@ func (h *history) changes(m *member, s *raft.Save) {
 			was = m.change.config
 		}
 		switch {
-		case !h.logs.began[term] || m.change.at.term == term && m.change.at.index > commit:
+		case !h.logs.began[term] || (m.change.at.term == term && m.change.at.index > commit):
 			h.w.fail(changesInTurn, "%v appends a configuration at %d in term %d behind that at %d/%d, its commit is %d", m, e.Index, term,
 				m.change.at.index, m.change.at.term, commit)
 		case !c.Joint() && !was.Joint() && votersMoved(was, c) > 1:

@@ -349,7 +349,7 @@ func (m *member) stop(err error) {
 
 // kill kills the process. Data flushed to the operating system survives.
 func (m *member) kill() {
-	if !m.up || m.w.profile.Memory && !m.mayLosePower() {
+	if !m.up || (m.w.profile.Memory && !m.mayLosePower()) {
 		return
 	}
 	m.w.stats.Kills++
@@ -371,7 +371,7 @@ func (m *member) mayLosePower() bool {
 	w := m.w
 	switch {
 	case w.profile.Memory:
-		if w.atRisk != nil && w.atRisk != m || !w.settled() {
+		if (w.atRisk != nil && w.atRisk != m) || !w.settled() {
 			return false
 		}
 		w.atRisk = m
@@ -379,7 +379,7 @@ func (m *member) mayLosePower() bool {
 	case !w.profile.Async:
 		return true
 	}
-	if len(w.history.config().Voters()) < 3 || w.atRisk != nil && w.atRisk != m {
+	if len(w.history.config().Voters()) < 3 || (w.atRisk != nil && w.atRisk != m) {
 		return false
 	}
 	w.atRisk = m

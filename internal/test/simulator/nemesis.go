@@ -309,7 +309,7 @@ func (w *world) timersRang() {
 	rings := &op{kind: opRings}
 	w.clients[0].ask(rings, l)
 	w.runUntil(w.Now + time.Second)
-	if rings.outcome != happened || rings.value > later || next == 0 && rings.value != later {
+	if rings.outcome != happened || rings.value > later || (next == 0 && rings.value != later) {
 		w.fail(exactlyOnce, "%d timers were set and rang %d times, the next is due at %d", later, rings.value, next)
 	}
 }

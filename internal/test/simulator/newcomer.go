@@ -239,7 +239,7 @@ func (n *newcomer) Send(id raft.ID, msg wire.PeerMessage) bool {
 	frame := wire.AppendPeer(nil, msg)
 	r.After(time.Millisecond, func() {
 		unreachable := to.stopped || to.peersCluster() != cluster
-		if unreachable || msg.JoinRefused != nil || msg.Join != nil && to.Process == nil {
+		if unreachable || msg.JoinRefused != nil || (msg.Join != nil && to.Process == nil) {
 			return
 		}
 		if to.Process == nil {

@@ -87,7 +87,7 @@ func (w *world) harmless(l *member, action string) {
 	for _, c := range was.Members {
 		after, _ := now.Member(c.ID)
 		responds := c.ID == l.id || slices.ContainsFunc(l.Status().Followers, func(f raft.FollowerStatus) bool { return f.ID == c.ID && f.Alive })
-		if after.Role != c.Role && (c.Role == raft.Observer || c.Role == raft.Voter && responds) {
+		if after.Role != c.Role && (c.Role == raft.Observer || (c.Role == raft.Voter && responds)) {
 			w.fail(autopilotSafe, "%v is %s: %v was a %v that responds or an observer", l, action, c.ID, c.Role)
 		}
 	}
@@ -127,7 +127,7 @@ func (w *world) vouchedFor(l *member, clock int64) {
 func isAutopilots(cmd []byte) bool {
 	h, _, err := command.Split(cmd)
 	_, _, demoted := command.DecodeDemoted(cmd)
-	return demoted || err == nil && h.Kind == command.Setting && h.Serial == 0
+	return demoted || (err == nil && h.Kind == command.Setting && h.Serial == 0)
 }
 
 // placed waits until no voter has a higher priority than the leader.

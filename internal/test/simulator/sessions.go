@@ -46,7 +46,7 @@ func (s *sessions) tick(now int64) {
 func (s *sessions) oldest(matches func(id uint64) bool) (oldest uint64) {
 	for x, used := range s.used {
 		o, ok := s.used[oldest]
-		older := !ok || used < o || used == o && x < oldest
+		older := !ok || used < o || (used == o && x < oldest)
 		if matches(x) && older {
 			oldest = x
 		}
@@ -96,7 +96,7 @@ func (s *sessions) fairVictim(opened uint64, now int64) uint64 {
 	})
 	oldest := s.oldest(func(id uint64) bool { return id != opened })
 	count := counts[s.owner[oldest]]
-	if count == counts[largest] || now-s.used[oldest] >= idleSeconds && count > len(s.used)/len(counts) {
+	if count == counts[largest] || (now-s.used[oldest] >= idleSeconds && count > len(s.used)/len(counts)) {
 		return oldest
 	}
 	return cmp.Or(s.oldest(func(id uint64) bool { return id != opened && s.owner[id] == largest }), oldest)

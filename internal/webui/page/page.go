@@ -155,7 +155,7 @@ func ofThisMachine(host string) bool {
 		name = host
 	}
 	addr, err := netip.ParseAddr(strings.Trim(name, "[]"))
-	return name == "localhost" || err == nil && addr.IsLoopback()
+	return name == "localhost" || (err == nil && addr.IsLoopback())
 }
 
 // Serve serves h on l until ctx is cancelled.

@@ -130,7 +130,7 @@ func (r *tableReader) page(ctx context.Context, q recordsQuery) (entries []entry
 func (r *tableReader) seek(ctx context.Context, text string) ([]entry, error) {
 	if n, err := strconv.ParseFloat(text, 64); err == nil && !math.IsNaN(n) {
 		entries, err := r.entries(ctx, command.PageQuery{Order: command.Ascending, Key: codec.AppendNumber(nil, n)})
-		if err != nil || len(entries) > 0 && kindOf(entries[0].Key) == kindNumber {
+		if err != nil || (len(entries) > 0 && kindOf(entries[0].Key) == kindNumber) {
 			return entries, err
 		}
 	}

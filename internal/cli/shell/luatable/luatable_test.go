@@ -89,7 +89,7 @@ func compare(got, want *lua.LTable) error {
 	if Size(got) != len(keys) {
 		return fmt.Errorf("got the size %d, want %d", Size(got), len(keys))
 	}
-	if n := Len(got); n > 0 && isNil(want.RawGetInt(n)) || !isNil(want.RawGetInt(n+1)) {
+	if n := Len(got); (n > 0 && isNil(want.RawGetInt(n))) || !isNil(want.RawGetInt(n+1)) {
 		return fmt.Errorf("the length %d is not the end of a sequence", n)
 	}
 	slices.SortFunc(keys, luastd.CompareKeys)

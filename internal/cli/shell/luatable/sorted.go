@@ -155,7 +155,7 @@ func (t *table) updateIndex(x *tableExtras) {
 
 // noteKind records whether a new key needs special treatment in Next.
 func (x *keyIndex) noteKind(k lua.LValue) {
-	x.early = x.early || k.Type() == lua.LTBool || k.Type() == lua.LTNumber && listIndex(k) == 0
+	x.early = x.early || k.Type() == lua.LTBool || (k.Type() == lua.LTNumber && listIndex(k) == 0)
 	x.unordered = x.unordered || !luastd.Ordered(k)
 }
 

@@ -96,7 +96,7 @@ func TestDownloadWithoutLength(t *testing.T) {
 			}
 			defer r.Close()
 			got, err := io.ReadAll(r)
-			if (err != nil) != c.fails || err == nil && !bytes.Equal(got, content) {
+			if (err != nil) != c.fails || (err == nil && !bytes.Equal(got, content)) {
 				t.Errorf("read %d bytes, %v; want failure: %v", len(got), err, c.fails)
 			}
 		})
@@ -143,7 +143,7 @@ func TestResponseIsNoListing(t *testing.T) {
 	} {
 		mock.SetFault(func(w http.ResponseWriter, _ *http.Request, _ http.Handler) { io.WriteString(w, body) })
 		files, err := s.List(t.Context())
-		if len(files) > 0 || (err == nil) != isListing || err != nil && !strings.Contains(err.Error(), "not a listing") {
+		if len(files) > 0 || (err == nil) != isListing || (err != nil && !strings.Contains(err.Error(), "not a listing")) {
 			t.Errorf("%.80q: listed %v, %v", body, files, err)
 		}
 	}

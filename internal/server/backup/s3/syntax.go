@@ -101,7 +101,7 @@ func splitWords(text string, posix bool) (words []string, err error) {
 			word = append(word, text[i])
 		case quote != 0 && c == quote:
 			quote = 0
-		case quote == 0 && (c == '"' || c == '\'' && posix):
+		case quote == 0 && (c == '"' || (c == '\'' && posix)):
 			quote = c
 			if word == nil {
 				word = []byte{}

@@ -23,7 +23,7 @@ use_fips_endpoint = true
 	} {
 		t.Run(variables, func(t *testing.T) {
 			setAWSConfig(t, config, "", strings.Fields(variables)...)
-			if got := strings.Join(ignoredSettings(), "\n"); !strings.HasPrefix(got, want) || want == "" && got != "" {
+			if got := strings.Join(ignoredSettings(), "\n"); !strings.HasPrefix(got, want) || (want == "" && got != "") {
 				t.Errorf("got %q, want %q", got, want)
 			}
 		})

@@ -107,7 +107,7 @@ func (m *Mock) serve(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	query := r.URL.Query()
-	startsUpload := r.Method == http.MethodPut && !query.Has("uploadId") || query.Has("uploads")
+	startsUpload := (r.Method == http.MethodPut && !query.Has("uploadId")) || query.Has("uploads")
 	encryption := r.Header.Get("X-Amz-Server-Side-Encryption")
 	kmsKey := r.Header.Get("X-Amz-Server-Side-Encryption-Aws-Kms-Key-Id")
 	switch {
