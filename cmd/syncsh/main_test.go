@@ -78,7 +78,7 @@ func (m testRunner) Run() int {
 //
 // "capture NAME REGEXP" sets a variable to the group that REGEXP matches in the last standard output.
 //
-// The variable $NOBODY holds an address at which nothing listens.
+// The variable $NOBODY holds an address at which nothing listens, and $CONFIG the user's configuration directory.
 func TestScripts(t *testing.T) {
 	cmds := map[string]func(ts *testscript.TestScript, neg bool, args []string){
 		"long":    cmdLong,
@@ -98,8 +98,12 @@ func TestScripts(t *testing.T) {
 	testscript.Run(t, testscript.Params{
 		Dir: "testdata/script",
 		Setup: func(e *testscript.Env) error {
-			e.Vars = append(e.Vars, "XDG_STATE_HOME="+filepath.Join(e.WorkDir, "state"), "XDG_CONFIG_HOME="+filepath.Join(e.WorkDir, "config"),
+			e.Vars = append(e.Vars, "XDG_STATE_HOME="+filepath.Join(e.WorkDir, "state"),
 				"SCRIPTS="+scriptsDir(t), "NOBODY="+wiretest.Addrs(t, 1)[0])
+			configRoot := filepath.Join(e.WorkDir, "config")
+			configVariable, configDir := wiretest.ConfigUnder(configRoot)
+			e.Setenv(configVariable, configRoot)
+			e.Setenv("CONFIG", configDir)
 			e.Setenv("GOGC", "400") // saves a fifth of the CPU time of these short commands
 			e.Values[clusterKey{}] = &testCluster{dir: filepath.Join(e.WorkDir, "n1"), addr: wiretest.Addrs(t, 1)[0]}
 			e.Values[threeKey{}] = new(threeNodes)

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/internal/secure"
+	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
 // The node notifies the service manager when it is ready and when it stops.
@@ -53,9 +54,10 @@ func TestNotify(t *testing.T) {
 // unintended.
 func TestNodeWarnsAboutSettings(t *testing.T) {
 	dir := t.TempDir()
-	t.Setenv("XDG_CONFIG_HOME", dir)
+	configVariable, configDir := wiretest.ConfigUnder(dir)
+	t.Setenv(configVariable, dir)
 	key := filepath.Join(dir, "cluster.key")
-	for file, text := range map[string]string{key: secure.NewKey().Line(), filepath.Join(dir, "syncsh/logins"): "syncsh://anna@10.0.0.1:7400\n"} {
+	for file, text := range map[string]string{key: secure.NewKey().Line(), filepath.Join(configDir, "syncsh/logins"): "syncsh://anna@10.0.0.1:7400\n"} {
 		if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
 			t.Fatal(err)
 		}

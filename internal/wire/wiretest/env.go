@@ -4,7 +4,10 @@ import (
 	"cmp"
 	"flag"
 	"fmt"
+	"go/build"
 	"os"
+	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -34,12 +37,46 @@ var runtimeVariables = []string{
 // commands started by a test do not connect to the developer's own cluster. It also unsets
 // the runtimeVariables.
 func ForgetEnv() {
-	os.Setenv("XDG_CONFIG_HOME", "/nonexistent")
+	hideLogins(runtime.GOOS)
 	for _, v := range os.Environ() {
 		if name, _, _ := strings.Cut(v, "="); strings.HasPrefix(name, "SYNCSH_") || slices.Contains(runtimeVariables, name) {
 			os.Unsetenv(name)
 		}
 	}
+}
+
+func hideLogins(goos string) {
+	variable, _ := configUnder(goos, "")
+	if variable == "HOME" {
+		keepGoDirectories()
+	}
+	os.Setenv(variable, "/nonexistent")
+}
+
+// keepGoDirectories lets the go commands that tests run find their settings and caches after HOME has changed.
+func keepGoDirectories() {
+	setDefault := func(name, value string) { os.Setenv(name, cmp.Or(os.Getenv(name), value)) }
+	setDefault("GOPATH", build.Default.GOPATH)
+	if dir, err := os.UserCacheDir(); err == nil {
+		setDefault("GOCACHE", filepath.Join(dir, "go-build"))
+	}
+	if dir, err := os.UserConfigDir(); err == nil {
+		setDefault("GOENV", filepath.Join(dir, "go", "env"))
+	}
+}
+
+// ConfigUnder returns the environment variable to set to root, so that a command saves its logins
+// under root. It also returns the command's os.UserConfigDir.
+func ConfigUnder(root string) (variable, dir string) { return configUnder(runtime.GOOS, root) }
+
+func configUnder(goos, root string) (variable, dir string) {
+	switch goos {
+	case "darwin":
+		return "HOME", filepath.Join(root, "Library", "Application Support")
+	case "windows":
+		return "AppData", root
+	}
+	return "XDG_CONFIG_HOME", root
 }
 
 // Waiting makes the test binary run four tests in parallel, regardless of the number of
