@@ -118,14 +118,8 @@ func TestPackageGivesWayToGeneratedClient(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	released := func(commit string) string {
-		text, err := os.ReadFile("../release/testdata/" + commit + "/syncsh.py")
-		if err != nil {
-			t.Fatal(err)
-		}
-		return string(text)
-	}
-	v01, v04 := released("93d06b2"), released("7220cca4")
+	v01 := string(releasedClient(t, "../release/testdata/93d06b2", "syncsh.py"))
+	v04 := string(releasedClient(t, "../release/testdata/7220cca4", "syncsh.py"))
 	// This is how setuptools makes a single module editable.
 	const finder = `
 class Finder:

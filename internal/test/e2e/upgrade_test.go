@@ -116,7 +116,7 @@ func machineVersion(t *testing.T, binary string) int {
 func (c *cluster) startReleasedTally(commit string) []*program {
 	dir := c.t.TempDir()
 	for _, ext := range []string{".py", ".ts"} {
-		copyFile(c.t, filepath.Join("../release/testdata", commit, "syncsh"+ext), filepath.Join(dir, "syncsh"+ext))
+		copyReleasedClient(c.t, filepath.Join("../release/testdata", commit), "syncsh"+ext, dir)
 		source, err := os.ReadFile("testdata/clients/tally" + ext)
 		if err == nil {
 			source := strings.NewReplacer("Tally(cluster)", `Counter(cluster, "tally")`, "Tally", "Counter").Replace(string(source))

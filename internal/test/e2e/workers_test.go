@@ -216,7 +216,7 @@ func testWorkersOfRelease(t *testing.T, fixtures string, listed bool) {
 	r := newWorkerRig(t)
 	dir := t.TempDir()
 	for _, name := range []string{"syncsh.py", "syncsh.ts"} {
-		copyFile(t, filepath.Join(fixtures, name), filepath.Join(dir, name))
+		copyReleasedClient(t, fixtures, name, dir)
 	}
 	esbuild := exec.Command(filepath.Join(nodeModulesDir, ".bin/esbuild"), "--target=es2022", "--outfile="+filepath.Join(dir, "syncsh.mjs"), filepath.Join(dir, "syncsh.ts"))
 	if out, err := esbuild.CombinedOutput(); err != nil {

@@ -68,8 +68,9 @@ func withClientsOf(t *testing.T, fixtures, programs string) (dir string) {
 	for _, name := range []string{"promises.py", "promises.js", "package.json"} {
 		copyFile(t, filepath.Join(programs, name), filepath.Join(dir, name))
 	}
-	copyFile(t, filepath.Join(fixtures, "syncsh.py"), filepath.Join(dir, "syncsh.py"))
-	esbuild := exec.Command(filepath.Join(nodeModulesDir, ".bin/esbuild"), "--target=es2022", "--outfile="+filepath.Join(dir, "syncsh.js"), filepath.Join(fixtures, "syncsh.ts"))
+	copyReleasedClient(t, fixtures, "syncsh.py", dir)
+	typescript := copyReleasedClient(t, fixtures, "syncsh.ts", t.TempDir())
+	esbuild := exec.Command(filepath.Join(nodeModulesDir, ".bin/esbuild"), "--target=es2022", "--outfile="+filepath.Join(dir, "syncsh.js"), typescript)
 	if out, err := esbuild.CombinedOutput(); err != nil {
 		t.Fatalf("esbuild: %v\n%s", err, out)
 	}
