@@ -63,7 +63,7 @@ nfpms:
       - {src: bin/share/zsh/site-functions/_syncsh, dst: /usr/share/zsh/vendor-completions/_syncsh}
       - {src: bin/share/fish/vendor_completions.d/syncsh.fish, dst: /usr/share/fish/vendor_completions.d/syncsh.fish}
       - {src: contrib/debian/copyright, dst: /usr/share/doc/syncsh/copyright}
-      - {src: bin/share/doc/syncsh/THIRD_PARTY_LICENSES, dst: /usr/share/doc/syncsh/THIRD_PARTY_LICENSES}
+      - {src: bin/share/doc/syncsh/, dst: /usr/share/doc/syncsh}
       - {src: bin/changelog.gz, dst: /usr/share/doc/syncsh/changelog.gz}
       - {src: contrib/debian/lintian-overrides, dst: /usr/share/lintian/overrides/syncsh}
       - {src: contrib/systemd/syncsh.service, dst: /lib/systemd/system/syncsh.service}

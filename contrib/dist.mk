@@ -34,16 +34,20 @@ WHEEL_DIR := dist
 # Debian requires a contact address: by default that of the last commit.
 MAINTAINER ?= The syncsh maintainers <$(shell git log -1 --format=%ce)>
 
-# Man pages, shell completions and the licenses of the dependencies, laid out as under /usr/share.
+# The manual, with the pages outside docs/ that it links to.
+MANUAL := docs README.md CHANGELOG.md CONTRIBUTING.md contrib/README.md
+
+# Man pages, the manual, shell completions and the licenses of the dependencies, laid out as under /usr/share.
 share: build man
 	@rm -rf bin/share && mkdir -p bin/share/man/man1 && cp man/*.1 bin/share/man/man1 && gzip -9n bin/share/man/man1/*
 	@set -e; for c in $(COMPLETIONS); do \
 		file=bin/share/$${c#*:}; mkdir -p $${file%/*}; bin/syncsh completion $${c%%:*} >$$file; \
 	done
 	@mkdir -p bin/share/doc/syncsh && $(GO) run ./contrib/licenses $(LICENSED_FOR) >bin/share/doc/syncsh/THIRD_PARTY_LICENSES
+	@tar -cf - --exclude '*.sh' --exclude '*.py' $(MANUAL) | tar -xf - -C bin/share/doc/syncsh
 	@chmod -R u=rwX,go=rX bin/share
 
-install: share ## install the binary, man pages and completions: PREFIX=/usr/local, DESTDIR, INSTALL='sudo install'
+install: share ## install the binary, man pages, manual and completions: PREFIX=/usr/local, DESTDIR, INSTALL='sudo install'
 	@set -e; for file in syncsh $$(cd bin && find share -type f); do \
 		case $$file in syncsh) mode=755 dir="$(prefix)/bin";; *) mode=644 dir="$(prefix)/$${file%/*}";; esac; \
 		[ -d "$$dir" ] || $(INSTALL) -d "$$dir"; \
@@ -52,8 +56,9 @@ install: share ## install the binary, man pages and completions: PREFIX=/usr/loc
 	@echo "installed $(prefix)/bin/syncsh"
 
 uninstall: ## remove what make install installed
-	@cd "$(prefix)" && rm -f bin/syncsh share/man/man1/syncsh.1.gz share/man/man1/syncsh-*.1.gz share/doc/syncsh/THIRD_PARTY_LICENSES \
+	@cd "$(prefix)" && rm -f bin/syncsh share/man/man1/syncsh.1.gz share/man/man1/syncsh-*.1.gz \
 		$(foreach c,$(COMPLETIONS),share/$(lastword $(subst :, ,$(c))))
+	@rm -rf "$(prefix)/share/doc/syncsh"
 
 # With -trimpath, the build cache also serves a fresh clone, such as pip makes.
 wheel: build ## write the Python package for this platform, with the binary, to dist/
@@ -80,7 +85,7 @@ npm: $(NPM_TOOLS)/installed ## write the npm package to dist/ (needs npm)
 # GoReleaser empties dist/, so the npm package is copied there again.
 dist: share npm ## write archives, Debian packages, wheels, the npm package and SHA256SUMS to dist/; TARGETS=linux_amd64 builds only that
 	$(if $(filter-out $(ALL_TARGETS),$(or $(TARGETS),none)),$(error TARGETS=$(TARGETS): expected some of $(ALL_TARGETS)))
-	@printf 'syncsh (%s) unstable; urgency=medium\n\n  * See CHANGELOG.md at https://github.com/syncsh/syncsh.\n\n -- %s  %s\n' \
+	@printf 'syncsh (%s) unstable; urgency=medium\n\n  * See /usr/share/doc/syncsh/CHANGELOG.md.\n\n -- %s  %s\n' \
 		$(subst -,~,$(PACKAGE_VERSION)) '$(MAINTAINER)' "$$(git log -1 --format=%cD)" | gzip -9n >bin/changelog.gz
 	MAINTAINER='$(MAINTAINER)' TARGETS='$(TARGETS)' PACKAGE_VERSION=$(PACKAGE_VERSION) LDFLAGS='$(LDFLAGS)' PGO=$(PGO) SOURCE_DATE_EPOCH=$$(git log -1 --format=%ct) \
 		$(GORELEASER) release --snapshot --clean --parallelism 1 --timeout 60m

@@ -21,12 +21,13 @@ import (
 
 var distDir = flag.String("dist", "", "test the installation methods, with the packages that 'make dist' wrote to this directory")
 
-// shareFiles lists the man pages, shell completions and licenses that must be installed in the
+// shareFiles lists the man pages, manual, shell completions and licenses that must be installed in the
 // directory share/, by the Debian package, the archive and "make install".
 var shareFiles = []string{
 	"man/man1/syncsh.1.gz", "man/man1/syncsh-member-promote.1.gz",
 	"bash-completion/completions/syncsh", "zsh/*/_syncsh", "fish/vendor_completions.d/syncsh.fish",
 	"doc/syncsh/THIRD_PARTY_LICENSES",
+	"doc/syncsh/CHANGELOG.md", "doc/syncsh/docs/UNDO.md", "doc/syncsh/docs/reference/LIMITS.md",
 }
 
 // versionPattern matches the output of "syncsh version" for a release or a known commit.
