@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -33,8 +34,25 @@ func TestCommandsPageIsFresh(t *testing.T) {
 	}
 }
 
-// sharedFlags are flags that many commands have. The reference explains them once.
-var sharedFlags = []string{"connect", "key-file", "timeout", "read", "stale", "max-staleness", "as", "json"}
+// unrelatedFlags is the title of the group whose flags a command lists one by one.
+const unrelatedFlags = "Others"
+
+// flagGroups are the flags that many commands have. The reference explains each group once.
+var flagGroups = []struct {
+	title string
+	flags []string
+}{
+	{"Connection", []string{"connect", "key-file", "timeout"}},
+	{"Reads", []string{"read", "stale", "max-staleness"}},
+	{unrelatedFlags, []string{"as", "ignore", "json"}},
+}
+
+// sharedNotes are the paragraphs that the help of several commands has. The reference prints them once.
+var sharedNotes = []struct{ title, text string }{
+	{"Times", aboutMoments},
+	{"Replays", aboutPast},
+	{"Generating", strings.TrimSpace(fromFiles)},
+}
 
 // commandReference returns an index of the commands, and then the help of each, as Markdown.
 func commandReference(root *cobra.Command) string {
@@ -51,10 +69,18 @@ func commandReference(root *cobra.Command) string {
 
 	call, _, _ := root.Find([]string{"call"})
 	shared := pflag.NewFlagSet("shared", pflag.ContinueOnError)
-	for _, name := range sharedFlags {
-		shared.AddFlag(call.Flags().Lookup(name))
+	b.WriteString("\n## Shared flags and notes\n")
+	for _, group := range flagGroups {
+		flags := pflag.NewFlagSet(group.title, pflag.ContinueOnError)
+		for _, name := range group.flags {
+			flags.AddFlag(call.Flags().Lookup(name))
+		}
+		shared.AddFlagSet(flags)
+		fmt.Fprintf(&b, "\n### %s\n\n```text\n%s```\n", group.title, flags.FlagUsages())
 	}
-	fmt.Fprintf(&b, "\n## Shared flags\n\n```text\n%s```\n", shared.FlagUsages())
+	for _, note := range sharedNotes {
+		fmt.Fprintf(&b, "\n### %s\n\n```text\n%s\n```\n", note.title, note.text)
+	}
 
 	writeHelp(&b, root, shared)
 	return b.String()
@@ -71,13 +97,22 @@ func writeHelp(b *strings.Builder, cmd *cobra.Command, shared *pflag.FlagSet) {
 		switch same := shared.Lookup(f.Name); {
 		case f.Hidden:
 		case same != nil && same.Usage == f.Usage && same.DefValue == f.DefValue:
-			common = append(common, "`--"+f.Name+"`")
+			common = append(common, f.Name)
 		default:
 			own.AddFlag(f)
 		}
 	})
 
-	parts := []string{cmd.UseLine(), cmp.Or(cmd.Long, cmd.Short)}
+	links := flagLinks(common)
+	description := cmp.Or(cmd.Long, cmd.Short)
+	for _, note := range sharedNotes {
+		if before, after, found := strings.Cut(description, "\n\n"+note.text); found {
+			description = before + after
+			links = append(links, sectionLink(strings.ToLower(note.title), note.title))
+		}
+	}
+
+	parts := []string{strings.TrimSuffix(cmd.UseLine(), " [flags]"), description}
 	if cmd.Example != "" {
 		parts = append(parts, "Examples:\n"+cmd.Example)
 	}
@@ -85,10 +120,32 @@ func writeHelp(b *strings.Builder, cmd *cobra.Command, shared *pflag.FlagSet) {
 		parts = append(parts, "Flags:\n"+strings.TrimSuffix(own.FlagUsages(), "\n"))
 	}
 	fmt.Fprintf(b, "\n## %s\n\n```text\n%s\n```\n", cmd.CommandPath(), strings.Join(parts, "\n\n"))
-	if len(common) > 0 {
-		fmt.Fprintf(b, "\n[Shared flags](#shared-flags): %s.\n", strings.Join(common, ", "))
+	if len(links) > 0 {
+		fmt.Fprintf(b, "\nShared: %s.\n", strings.Join(links, ", "))
 	}
 	for _, sub := range cmd.Commands() {
 		writeHelp(b, sub, shared)
 	}
+}
+
+// flagLinks returns a link for each group whose flags are all among names, and for each other flag.
+func flagLinks(names []string) (links []string) {
+	for _, group := range flagGroups {
+		var single []string
+		for _, name := range group.flags {
+			if slices.Contains(names, name) {
+				single = append(single, sectionLink("`--"+name+"`", group.title))
+			}
+		}
+		if len(single) == len(group.flags) && group.title != unrelatedFlags {
+			links = append(links, sectionLink(strings.ToLower(group.title), group.title))
+		} else {
+			links = append(links, single...)
+		}
+	}
+	return links
+}
+
+func sectionLink(text, title string) string {
+	return fmt.Sprintf("[%s](#%s)", text, strings.ToLower(title))
 }
