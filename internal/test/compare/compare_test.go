@@ -328,11 +328,12 @@ func TestHeadlinesNameTheLosses(t *testing.T) {
 	r := &report{
 		options: options{accounts: 100},
 		records: map[*dataset]map[system]recordsResult{
-			datasets[0]:               {syncsh1: {atRest: 200}, redis1: {atRest: 100}},
-			datasets[len(datasets)-1]: {syncsh1: {atRest: 410}, redis1: {atRest: 100}},
+			datasets[0]:               {syncsh1: {atRest: 200, updateCPU: 10}, packedSyncsh: {atRest: 150, updateCPU: 13}, redis1: {atRest: 100}},
+			datasets[len(datasets)-1]: {syncsh1: {atRest: 410, updateCPU: 10}, packedSyncsh: {atRest: 170, updateCPU: 18}, redis1: {atRest: 100}},
 		},
 	}
-	const want = "flat records take 2.0 times the memory that Redis needs, and nested ones 4.1 times"
+	const want = "flat records take 2.0 times the memory that Redis needs, and nested ones 4.1 times.\n" +
+		"Packed, they take 1.5 and 1.7 times, and an update takes 1.3 and 1.8 times the CPU"
 	if !strings.Contains(r.headlines(), want) {
 		t.Errorf("no %q in\n%s", want, r.headlines())
 	}

@@ -71,9 +71,15 @@ func (r *report) writeHeadlineMemory(b *strings.Builder) {
 	if r.records == nil {
 		return
 	}
-	atRest := func(d *dataset) string {
-		return number(ratio(r.records[d][syncsh1].atRest, r.records[d][redis1].atRest))
+	flat, nested := r.records[datasets[0]], r.records[datasets[len(datasets)-1]]
+	atRest := func(results map[system]recordsResult, s system) string {
+		return number(ratio(results[s].atRest, results[redis1].atRest))
 	}
-	fmt.Fprintf(b, "At rest after updates, flat records take %s times the memory that Redis needs, and nested ones %s times.\n",
-		atRest(datasets[0]), atRest(datasets[len(datasets)-1]))
+	cpu := func(results map[system]recordsResult) string {
+		return number(ratio(results[packedSyncsh].updateCPU, results[syncsh1].updateCPU))
+	}
+	fmt.Fprintf(b, "At rest after updates, unpacked flat records take %s times the memory that Redis needs, and nested ones %s times.\n",
+		atRest(flat, syncsh1), atRest(nested, syncsh1))
+	fmt.Fprintf(b, "Packed, they take %s and %s times, and an update takes %s and %s times the CPU of an unpacked one.\n",
+		atRest(flat, packedSyncsh), atRest(nested, packedSyncsh), cpu(flat), cpu(nested))
 }

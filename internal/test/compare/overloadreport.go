@@ -31,9 +31,14 @@ func (r *overloadReport) markdown() string {
 	fmt.Fprintf(&b, "- Run: %s, %v for each row. The slow method's capacity was %.0f to %.0f calls a second.\n",
 		time.Now().Format(time.DateOnly), r.duration, slices.Min(capacities), slices.Max(capacities))
 	fmt.Fprintf(&b, "\n![Acknowledged calls against offered load, for each client](%s)\n", overloadChartFile)
+	// The chart shows the lower loads. A run without a page has no chart.
+	rows := slices.DeleteFunc(slices.Clone(r.points), func(p point) bool {
+		inChart := r.page != "" && p.load < slices.Max(loads)
+		return inChart && p.isResult() && len(p.misses()) == 0
+	})
 	writeTable(&b, "Rates are multiples of the capacity. **Bold** marks a row that misses a requirement:", 1,
 		[]string{"client", "offered", "acknowledged", "refused", "outcome unknown", "cheap calls that succeed", "their p99, ms"},
-		each(r.points, func(p point) []string {
+		each(rows, func(p point) []string {
 			name := p.client
 			if len(p.misses()) > 0 {
 				name = "**" + name + "**"

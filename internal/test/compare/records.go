@@ -23,6 +23,8 @@ const (
 	updatesInFlight = 1024
 	// updateStride is a prime that scatters consecutive updates over the records.
 	updateStride = 7919
+	// packedSyncsh is a node whose quota is only a quarter above its records' size, so that it packs them.
+	packedSyncsh system = "syncsh, packed"
 )
 
 // recordsResult holds a system's figures for one dataset. The slices have one element per
@@ -30,6 +32,7 @@ const (
 type recordsResult struct {
 	inserting, updating float64   // peak resident MiB
 	atRest              float64   // resident MiB
+	updateCPU           float64   // microseconds for one update
 	elapsed, cpu        []float64 // seconds
 	resident            []float64 // MiB
 }
@@ -93,22 +96,51 @@ func (t *testbed) startRecords(d *dataset, purpose string) ([]*recordsServer, er
 		return nil, err
 	}
 	redis := &recordsServer{recordStore: &redisRecords{d, conn, addr}, system: redis1, records: d.size(t.accounts), process: t.newest()}
+	syncsh, err := t.startRecordsNode(d, syncsh1, purpose, 1e12)
+	return []*recordsServer{syncsh, redis}, err
+}
+
+func (t *testbed) startRecordsNode(d *dataset, s system, purpose string, quota int64) (*recordsServer, error) {
 	node, addr, err := t.startSyncsh(purpose, d.object, 1, "fsync")
 	if err != nil {
 		return nil, err
 	}
-	syncsh := &recordsServer{recordStore: &syncshRecords{t: t, object: d.object, c: node, addr: addr}, system: syncsh1, records: redis.records, process: t.newest()}
-	return []*recordsServer{syncsh, redis}, node.SetSetting(t.ctx, "state_bytes", 1e12)
+	store := &syncshRecords{t: t, object: d.object, c: node, addr: addr}
+	server := &recordsServer{recordStore: store, system: s, records: d.size(t.accounts), process: t.newest()}
+	return server, node.SetSetting(t.ctx, "state_bytes", quota)
 }
 
-// measureDataset fills one syncsh node and Redis with records, updates them, and restarts the
+// startPacked starts a node that must pack the records that another one holds, and fills it.
+func (t *testbed) startPacked(d *dataset, unpacked *recordsServer) (*recordsServer, error) {
+	status, err := unpacked.recordStore.(*syncshRecords).c.Status(t.ctx)
+	if err != nil {
+		return nil, err
+	}
+	packed, err := t.startRecordsNode(d, packedSyncsh, d.object+"-packed", status.State.Bytes*5/4)
+	if err != nil {
+		return nil, err
+	}
+	return packed, t.fill(packed)
+}
+
+// measureDataset fills two syncsh nodes and Redis with records, updates them, and restarts the
 // servers in turns.
 func (t *testbed) measureDataset(d *dataset) (map[system]recordsResult, error) {
 	servers, err := t.startRecords(d, d.object)
 	if err != nil {
 		return nil, err
 	}
-	steps := []func(*recordsServer) error{t.fill, t.update, t.settle}
+	for _, s := range servers {
+		if err := t.fill(s); err != nil {
+			return nil, fmt.Errorf("%s: %w", s.system, err)
+		}
+	}
+	packed, err := t.startPacked(d, servers[0])
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", packedSyncsh, err)
+	}
+	servers = append(servers, packed)
+	steps := []func(*recordsServer) error{t.update, t.settle}
 	for range t.rounds {
 		steps = append(steps, t.restart)
 	}
@@ -141,6 +173,10 @@ func (t *testbed) update(s *recordsServer) (err error) {
 	if err := resetPeakMemory(s.process.Process.Pid); err != nil {
 		return err
 	}
+	cpuBefore, err := cpuTime(s.process.Process.Pid)
+	if err != nil {
+		return err
+	}
 	var workers sync.WaitGroup
 	errs := make([]error, updatesInFlight)
 	for w := range errs {
@@ -154,6 +190,11 @@ func (t *testbed) update(s *recordsServer) (err error) {
 	if err := cmp.Or(errs...); err != nil {
 		return err
 	}
+	cpuAfter, err := cpuTime(s.process.Process.Pid)
+	if err != nil {
+		return err
+	}
+	s.result.updateCPU = 1e6 * (cpuAfter - cpuBefore) / float64(t.accounts)
 	s.updates += t.accounts
 	s.updated = time.Now()
 	s.result.updating, err = residentMiB(s.process.Process.Pid, "VmHWM")

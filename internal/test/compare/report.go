@@ -287,14 +287,19 @@ func (r *report) writeRecords(b *strings.Builder) {
 		if r.records[d] == nil {
 			continue
 		}
-		ours, theirs := r.records[d][syncsh1], r.records[d][redis1]
+		unpacked, packed, redis := r.records[d][syncsh1], r.records[d][packedSyncsh], r.records[d][redis1]
+		line := func(data, figure string, of func(recordsResult) float64) []string {
+			return []string{data, figure, number(of(unpacked)), number(of(packed)), number(of(redis))}
+		}
 		lines = append(lines,
-			compared(ours.atRest, theirs.atRest, title(d), "at rest after updates"),
-			compared(ours.updating, theirs.updating, "", "peak during updates"),
-			compared(ours.inserting, theirs.inserting, "", "peak while inserting"),
-			compared(median(ours.resident), median(theirs.resident), "", "after a restart"))
+			line(title(d), "at rest after updates", func(r recordsResult) float64 { return r.atRest }),
+			line("", "peak during updates", func(r recordsResult) float64 { return r.updating }),
+			line("", "peak while inserting", func(r recordsResult) float64 { return r.inserting }),
+			line("", "after a restart", func(r recordsResult) float64 { return median(r.resident) }),
+			line("", "CPU per update, µs", func(r recordsResult) float64 { return r.updateCPU }))
 	}
-	writeTable(b, "Resident memory of one node, in MiB:", 2, []string{"data", "when", "syncsh", "Redis", "ratio"}, lines)
+	writeTable(b, "Resident memory of one node in MiB, and what an update costs:", 2,
+		[]string{"data", "figure", "syncsh, unpacked", "packed", "Redis"}, lines)
 }
 
 // luaTimes returns the mean times of a method in milliseconds.

@@ -203,7 +203,7 @@ func (s *redisRecords) backup(ctx context.Context) error {
 
 func p99(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)*99/100] }
 
-// writeTails gives no ratio, because a single stall of the host can decide a slowest write.
+// writeTails gives neither a ratio nor the slowest write, which a single stall of the host can decide.
 func (r *report) writeTails(b *strings.Builder) {
 	if r.tails == nil {
 		return
@@ -213,12 +213,12 @@ func (r *report) writeTails(b *strings.Builder) {
 		if len(ours) == 0 {
 			return []string{string(e)}
 		}
-		cells := []string{string(e), number(p99(ours)), number(slices.Max(ours))}
+		cells := []string{string(e), number(p99(ours))}
 		if len(theirs) == 0 {
-			return append(cells, "", "")
+			return append(cells, "")
 		}
-		return append(cells, number(p99(theirs)), number(slices.Max(theirs)))
+		return append(cells, number(p99(theirs)))
 	})
 	writeTable(b, fmt.Sprintf("Latency of writes to one node with %s %s under a steady load, in milliseconds:", thousands(datasets[0].size(r.accounts)), datasets[0].title), 1,
-		[]string{"during", "syncsh, p99", "slowest", "Redis, p99", "slowest"}, lines)
+		[]string{"during", "syncsh, p99", "Redis, p99"}, lines)
 }
