@@ -143,12 +143,12 @@ compare: compare-tool ## on Linux: benchmark Redis, Tarantool, etcd, PySyncObj a
 	@$(COMPARE) build -o $(CURDIR)/bin/etcd go.etcd.io/etcd/server/v3 || rm -f bin/etcd
 ifdef QUICK
 	@$(MAKE) --no-print-directory compare-check
-	@cp docs/BENCHMARKS.md README.md bin
+	@cp docs/reference/BENCHMARKS.md README.md bin
 	$(COMPARE_RUN) -page bin/BENCHMARKS.md -readme bin/README.md -accounts 5000 -rounds 1 -duration 100ms -rest 0
 else ifneq ($(value ROWS)$(value SYSTEMS),)
 	$(COMPARE_RUN) -rows '$(value ROWS)' -systems '$(value SYSTEMS)' $(FLAGS)
 else
-	$(COMPARE_RUN) -page docs/BENCHMARKS.md -readme README.md $(FLAGS)
+	$(COMPARE_RUN) -page docs/reference/BENCHMARKS.md -readme README.md $(FLAGS)
 endif
 
 OVERLOAD_RUN := PATH="$$PATH:$(CURDIR)/.ci/node_modules/.bin" $(COMPARE_RUN) -overload -duration 10s
@@ -156,7 +156,7 @@ overload: compare-tool ## on Linux: up to ten times a slow method's capacity fro
 ifneq ($(value ROWS)$(value SYSTEMS),)
 	$(OVERLOAD_RUN) -rows '$(value ROWS)' -systems '$(value SYSTEMS)' $(FLAGS)
 else
-	$(OVERLOAD_RUN) -page docs/BENCHMARKS.md $(FLAGS)
+	$(OVERLOAD_RUN) -page docs/reference/BENCHMARKS.md $(FLAGS)
 endif
 
 wan: ## three nodes behind slow links, against their targets: WAN=failover picks rows, WAN_OLD=binary mixes a release in

@@ -12,10 +12,10 @@ import (
 	"github.com/syncsh/syncsh/internal/quota"
 )
 
-// The tables of settings and fixed limits in docs/LIMITS.md agree with the code. "make docs" also
+// The tables of settings and fixed limits in docs/reference/LIMITS.md agree with the code. "make docs" also
 // uses this test to write them.
 func TestLimitsPageIsFresh(t *testing.T) {
-	const page = "../docs/LIMITS.md"
+	const page = "../docs/reference/LIMITS.md"
 	text, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)
@@ -27,7 +27,7 @@ func TestLimitsPageIsFresh(t *testing.T) {
 			t.Fatal(err)
 		}
 	} else if string(text) != want {
-		t.Error("docs/LIMITS.md is out of date; run make docs")
+		t.Error("docs/reference/LIMITS.md is out of date; run make docs")
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -15,7 +16,7 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-var update = flag.Bool("update", false, "write docs/OBJECTS.md")
+var update = flag.Bool("update", false, "write docs/reference/OBJECTS.md")
 
 // describeBuiltins returns the description of a cluster with all built-in objects deployed.
 func describeBuiltins(t *testing.T) command.Description {
@@ -28,7 +29,7 @@ func describeBuiltins(t *testing.T) command.Description {
 	return f.Description()
 }
 
-// readPageIntro returns the handwritten introduction of docs/OBJECTS.md.
+// readPageIntro returns the handwritten introduction of docs/reference/OBJECTS.md.
 func readPageIntro(t *testing.T) string {
 	t.Helper()
 	intro, err := os.ReadFile("objects.md")
@@ -38,7 +39,7 @@ func readPageIntro(t *testing.T) string {
 	return string(intro)
 }
 
-// docs/OBJECTS.md must consist of its handwritten introduction plus the scripts' "---" doc
+// docs/reference/OBJECTS.md must consist of its handwritten introduction plus the scripts' "---" doc
 // comments. "make docs" regenerates it.
 func TestPageIsFresh(t *testing.T) {
 	var b bytes.Buffer
@@ -47,7 +48,7 @@ func TestPageIsFresh(t *testing.T) {
 	for _, o := range d.Objects {
 		writeSection(&b, o, d)
 	}
-	const page = "../docs/OBJECTS.md"
+	const page = "../docs/reference/OBJECTS.md"
 	if *update {
 		if err := os.WriteFile(page, b.Bytes(), 0o644); err != nil {
 			t.Fatal(err)
@@ -58,16 +59,16 @@ func TestPageIsFresh(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !bytes.Equal(got, b.Bytes()) {
-		t.Error("docs/OBJECTS.md is not what the scripts say: run make docs")
+		t.Error("docs/reference/OBJECTS.md is not what the scripts say: run make docs")
 	}
 }
 
 // models maps an object to another that has many of its methods. Only the latter's section describes those.
 var models = map[string]string{"pqueue": "queue", "semaphore": "rwlock"}
 
-// writeSection writes an object's part of docs/OBJECTS.md.
+// writeSection writes an object's part of docs/reference/OBJECTS.md.
 func writeSection(b *bytes.Buffer, o command.Object, d command.Description) {
-	fmt.Fprintf(b, "\n## %s\n\n%s\n\n| method | what it does |\n|---|---|\n", o.Name, paragraphs(signature.Text(o.Doc)))
+	fmt.Fprintf(b, "\n## %s\n\n%s\n\n| method | what it does |\n|---|---|\n", o.Name, relink(paragraphs(signature.Text(o.Doc))))
 	model, _ := d.Object(models[o.Name])
 	var shared, timers []string
 	for _, kind := range []command.MethodKind{command.Replicated, command.QueryOnly, command.Local} {
@@ -106,7 +107,7 @@ func writeSection(b *bytes.Buffer, o command.Object, d command.Description) {
 func cells(m command.Method) (head, text string) {
 	s := signature.Of(m)
 	cell := strings.NewReplacer("|", `\|`, "\n", " ").Replace
-	return cell(m.Name + s.String()), cell(s.Doc)
+	return cell(m.Name + s.String()), cell(relink(s.Doc))
 }
 
 // paragraphs joins the lines of a comment into paragraphs, which end at empty lines.
@@ -156,3 +157,8 @@ func TestBatteriesAreCovered(t *testing.T) {
 		}
 	}
 }
+
+var linkToFile = regexp.MustCompile(`\]\(([A-Z.])`)
+
+// relink adapts the links of a script's comment, which start from docs/, to a page in docs/reference/.
+func relink(text string) string { return linkToFile.ReplaceAllString(text, "](../$1") }

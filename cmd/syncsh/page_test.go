@@ -13,12 +13,12 @@ import (
 	"github.com/spf13/pflag"
 )
 
-var updatePage = flag.Bool("update-page", false, "write the reference in docs/COMMANDS.md")
+var updatePage = flag.Bool("update-page", false, "write the reference in docs/reference/COMMANDS.md")
 
-// The reference in docs/COMMANDS.md says what the commands' help says. "make docs" also uses this
+// The reference in docs/reference/COMMANDS.md says what the commands' help says. "make docs" also uses this
 // test to write it.
 func TestCommandsPageIsFresh(t *testing.T) {
-	const page, marker = "../../docs/COMMANDS.md", "<!-- The rest is written by make docs, from the commands' help. -->\n"
+	const page, marker = "../../docs/reference/COMMANDS.md", "<!-- The rest is written by make docs, from the commands' help. -->\n"
 	text, err := os.ReadFile(page)
 	if err != nil {
 		t.Fatal(err)
@@ -30,7 +30,7 @@ func TestCommandsPageIsFresh(t *testing.T) {
 			t.Fatal(err)
 		}
 	} else if string(text) != want {
-		t.Error("docs/COMMANDS.md is out of date; run make docs")
+		t.Error("docs/reference/COMMANDS.md is out of date; run make docs")
 	}
 }
 

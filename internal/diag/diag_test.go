@@ -132,7 +132,7 @@ func TestLimit(t *testing.T) {
 
 // The manual's page ends with the table of codes, each of which Parse can read back.
 func TestPageIsFresh(t *testing.T) {
-	const page, header = "../../docs/DIAGNOSTICS.md", "| code | level | meaning |\n|---|---|---|\n"
+	const page, header = "../../docs/reference/DIAGNOSTICS.md", "| code | level | meaning |\n|---|---|---|\n"
 	table, seen := header, map[Code]bool{}
 	for _, e := range Table {
 		if !codeSuffix.MatchString(" ["+string(e.Code)+"]") || seen[e.Code] {

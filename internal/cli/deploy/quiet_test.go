@@ -75,6 +75,8 @@ var snippet = regexp.MustCompile("(?s)```lua\n(-- (\\S+\\.lua)\\b.*?)```")
 func TestManualIsQuiet(t *testing.T) {
 	effort.Long(t)
 	pages, _ := filepath.Glob("../../../docs/*.md")
+	reference, _ := filepath.Glob("../../../docs/reference/*.md")
+	pages = append(pages, reference...)
 	checked := 0
 	for _, page := range append(pages, "../../../README.md") {
 		text, err := os.ReadFile(page)

@@ -32,7 +32,7 @@ end`
 	isPrivate := regexp.MustCompile(`^[^A-Za-z]|\._`)
 	there := slices.DeleteFunc(strings.Fields(out.Take()), isPrivate.MatchString)
 	var manual []byte
-	for _, page := range []string{"LUA.md", "LIBRARY.md"} {
+	for _, page := range []string{"LUA.md", "reference/LIBRARY.md"} {
 		text, err := os.ReadFile("../../../docs/" + page)
 		if err != nil {
 			t.Fatal(err)
@@ -43,7 +43,7 @@ end`
 		there = append(there, name)
 		short := name[strings.LastIndexByte(name, '.')+1:]
 		if !regexp.MustCompile("`[^`\n]*\\b" + short + "\\b[^`\n]*`").Match(manual) {
-			t.Errorf("neither docs/LUA.md nor docs/LIBRARY.md names %s", name)
+			t.Errorf("neither docs/LUA.md nor docs/reference/LIBRARY.md names %s", name)
 		}
 	}
 	there = append(there, "object")

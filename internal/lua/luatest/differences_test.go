@@ -10,7 +10,7 @@ import (
 
 // difference describes one way in which syncsh's Lua is known to behave differently from Lua 5.1.
 // The tests that compare syncsh with Lua 5.1 use it to adjust what they expect. Its description,
-// reason and scope also form one row of a table in docs/LIBRARY.md.
+// reason and scope also form one row of a table in docs/reference/LIBRARY.md.
 type difference struct {
 	description, reason string // if description is empty, the difference is left out of the docs
 	scope               scope
@@ -323,13 +323,13 @@ var differences = []difference{
 func nils(n int) string { return strings.TrimSuffix(strings.Repeat(`"nil", `, n), ", ") }
 
 const (
-	libraryDoc = "../../../docs/LIBRARY.md"
+	libraryDoc = "../../../docs/reference/LIBRARY.md"
 	tableHead  = "| different from Lua 5.1 | why | in |\n|---|---|---|\n"
 )
 
-var updatePage = flag.Bool("update-page", false, "write the table of docs/LIBRARY.md")
+var updatePage = flag.Bool("update-page", false, "write the table of docs/reference/LIBRARY.md")
 
-// TestDifferencesAreDocumented checks that the table of differences from Lua in docs/LIBRARY.md
+// TestDifferencesAreDocumented checks that the table of differences from Lua in docs/reference/LIBRARY.md
 // matches the list in this file.
 func TestDifferencesAreDocumented(t *testing.T) {
 	b, err := os.ReadFile(libraryDoc)

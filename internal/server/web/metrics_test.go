@@ -202,7 +202,7 @@ func TestMonitoring(t *testing.T) {
 	s.expect(200, `/values`, "POST /v1/call/counter/inc", `[5]`)
 	s.node.ReportBackup(wire.BackupStatus{Location: "newest.snap"})
 	_, text := s.ask("GET /metrics", "")
-	page, err := os.ReadFile("../../../docs/METRICS.md")
+	page, err := os.ReadFile("../../../docs/reference/METRICS.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -213,7 +213,7 @@ func TestMonitoring(t *testing.T) {
 			names[m[1]+"_bucket"] = true
 		}
 		if !strings.Contains(string(page), "`"+strings.TrimPrefix(m[1], "syncsh_")+"`") {
-			t.Errorf("docs/METRICS.md does not have %s", m[1])
+			t.Errorf("docs/reference/METRICS.md does not have %s", m[1])
 		}
 	}
 	dashboard, err := os.ReadFile("../../../contrib/monitoring/dashboard.json")

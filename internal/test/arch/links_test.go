@@ -13,7 +13,7 @@ import (
 
 var (
 	link     = regexp.MustCompile(`\]\(([^) ]+)\)`)
-	pageName = regexp.MustCompile(`docs/(?:internals/)?[A-Za-z-]+\.md`)
+	pageName = regexp.MustCompile(`docs/(?:internals/|reference/)?[A-Za-z-]+\.md`)
 	fileName = regexp.MustCompile("`([a-z0-9_]+/[a-z0-9_/.-]+\\.(?:go|md|lua|txt))`")
 	fenced   = regexp.MustCompile("(?ms)^```.*?^```")
 	notSlug  = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
@@ -41,7 +41,7 @@ func TestLinks(t *testing.T) {
 				t.Errorf("%s names %s, which is not there", path, name)
 			}
 		}
-		// Skip objects.md: it is a fragment that becomes part of docs/OBJECTS.md, and is checked
+		// Skip objects.md: it is a fragment that becomes part of docs/reference/OBJECTS.md, and is checked
 		// there.
 		if strings.HasSuffix(path, ".md") && d.Name() != "objects.md" {
 			pages++

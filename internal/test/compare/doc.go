@@ -1,7 +1,7 @@
 //go:build linux
 
 // Command compare benchmarks syncsh against Redis, Tarantool, etcd, PySyncObj and Lua 5.1 on one host,
-// and rewrites the results in README.md and in docs/BENCHMARKS.md, which summarizes the
+// and rewrites the results in README.md and in docs/reference/BENCHMARKS.md, which summarizes the
 // method. Run it with "make compare". With -overload, as in "make overload", it instead
 // measures how one node behaves beyond its capacity.
 //

@@ -56,7 +56,7 @@ func startBookingSite(t *testing.T) *page {
 	return p
 }
 
-// startRoundRobin starts a proxy that knows no node names, and does only what docs/GATEWAY.md requires.
+// startRoundRobin starts a proxy that knows no node names, and does only what docs/reference/GATEWAY.md requires.
 // It leaves the page and the login service to nginx, and returns its own address.
 func startRoundRobin(t *testing.T, p *page) string {
 	login, err := url.Parse(strings.TrimSpace(p.shell.run("echo ${login%@*}@host", nil)))

@@ -38,7 +38,7 @@ func TestDataPage(t *testing.T) {
 // TestImportPage imports rows, and resumes after a bad one.
 func TestImportPage(t *testing.T) {
 	t.Parallel()
-	runWithOneNode(t, "docs/IMPORT.md", 8)
+	runWithOneNode(t, "docs/reference/IMPORT.md", 8)
 }
 
 // TestHistoryPage runs each command that reads the history, and restores a past state.

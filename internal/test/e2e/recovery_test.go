@@ -23,10 +23,10 @@ func TestPageRecovers(t *testing.T) {
 	}
 }
 
-// The token() of docs/GATEWAY.md asks the provider twice a minute, whatever that responds.
+// The token() of docs/reference/GATEWAY.md asks the provider twice a minute, whatever that responds.
 func TestGuideSparesTheProvider(t *testing.T) {
 	needClients(t)
-	_, code, _ := strings.Cut(mustReadFile(t, "../../../docs/GATEWAY.md"), "// token.js\n")
+	_, code, _ := strings.Cut(mustReadFile(t, "../../../docs/reference/GATEWAY.md"), "// token.js\n")
 	code, _, _ = strings.Cut(code, "```")
 	got := commandOutput(t, ".", nil, "node", "--input-type=module", "-e", code+`
 for (const status of [200, 401, 429]) {

@@ -21,7 +21,7 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// The benchmarks in this file measure figures of docs/BENCHMARKS.md. They report a node's CPU time
+// The benchmarks in this file measure figures of docs/reference/BENCHMARKS.md. They report a node's CPU time
 // and memory, which depend less on the host's load than elapsed time does. Run them with
 // -benchtime 1x.
 

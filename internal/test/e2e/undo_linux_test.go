@@ -13,7 +13,7 @@ import (
 	"github.com/syncsh/syncsh/client"
 )
 
-// BenchmarkUndo measures the figures of docs/BENCHMARKS.md. In an object of b.N records, on three durable
+// BenchmarkUndo measures the figures of docs/reference/BENCHMARKS.md. In an object of b.N records, on three durable
 // nodes, it undoes one bad call on a record that customers keep changing, and repeats that a few times.
 //
 // The pause is the longest call of the customers that is in flight when the repair enters the log. The other
