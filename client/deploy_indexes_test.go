@@ -26,7 +26,7 @@ function S:init()
     for i = 1, 40 do self.rows[id].list[i] = i end
   end
 end
-function S.query:count() return table.with_index(self, "slow"):count() end`, indexes, rows)}}
+function S.query:count(name) return table.with_index(self, name):count() end`, indexes, rows)}}
 }
 
 // onProgress runs a function when a deploy first reports its progress. The deploy waits for it.
@@ -56,7 +56,7 @@ func TestDeployAwaitsIndexes(t *testing.T) {
 		if _, _, err := c.Deploy(ctx, slowShop(rows, slowIndex)); err != nil || time.Since(began) < 2*timeout {
 			t.Fatalf("got %v after %v, want success after more than %v", err, time.Since(began), 2*timeout)
 		}
-		_, err = c.Query(t.Context(), "shop", "count")
+		_, err = c.Query(t.Context(), "shop", "count", "slow")
 		check(err)
 	})
 }
