@@ -53,6 +53,26 @@ local letter = queue:details("dead", 1, id - 1)[1]
 return letter.error, now() - letter.failed_at`), "why 0")
 }
 
+// All queues share that room, so the times of each must take little of it.
+func TestManyFailingQueuesDrainAtAFullQuota(t *testing.T) {
+	effort.Long(t)
+	const queues = 100
+	r := libraryRig(t, "queue", "", "nil")
+	var instances strings.Builder
+	for i := range queues {
+		fmt.Fprintf(&instances, "object('q%d', 'queue')\n", i)
+	}
+	r.mustDeploy("instances.lua", instances.String())
+	for i := range queues {
+		r.mustExec(fmt.Sprintf(`local q = q%d q:configure({tries = 1}) for i = 1, 60 do q:put(("x"):rep(2100)) end`, i))
+	}
+	r.fillQuota()
+	for i := range queues {
+		r.mustExec(fmt.Sprintf(`for i = 1, 60 do q%d:reserve() end`, i))
+		r.expect("qsize", r.exec(fmt.Sprintf(`local q = q%d for i = 1, 60 do q:fail((next(q.taken))) end return q:qsize()`, i)), "0 0 60")
+	}
+}
+
 // A whole batch fits in the default budget, although each job has a key and a successor.
 func TestBulkCallsFitTheirBudget(t *testing.T) {
 	effort.Long(t)

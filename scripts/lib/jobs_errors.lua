@@ -10,7 +10,7 @@
 local errors = {}
 
 local text_most = 500                        -- bytes
-local stamped_most = 500                     -- dead letters; their times take up to a tenth of the allowance
+local stamped_most = 20                      -- dead letters; their times take less room than one reservation
 
 -- Returns bytes above 127 if they are one UTF-8 character, and otherwise "?". Machine version 1 has no
 -- module utf8.
