@@ -125,6 +125,25 @@ func TestWorkersGiveUpAndSnooze(t *testing.T) {
 	}
 }
 
+// A snooze of more than a day lasts for a day, and uses no try.
+func TestLongSnoozeIsShortened(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		_, c := startQueue(t)
+		execLua(t, c, `queue:configure({tries = 1}) queue:put("go") queue:put("lua")`)
+		stop := make(chan struct{})
+		err := c.Consume(t.Context(), "queue", client.ConsumeOptions{Stop: stop}, func(context.Context, client.Job) error {
+			close(stop)
+			return client.Snooze(48 * time.Hour)
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		luaWorker("queue:run(function(_, job) job:snooze(172800) end)").start(t, c)
+		time.Sleep(time.Second)
+		expectJobs(t, c, "delayed go 0; delayed lua 0")
+	})
+}
+
 // An outage begins while a job runs, and outlasts the client's timeout. The job is given up afterwards, in its first try.
 func TestGivingUpOutlastsAnOutage(t *testing.T) {
 	effort.Long(t)

@@ -10,17 +10,16 @@ local explain_wait = 2                       -- seconds by which a text may hold
 local explain_again = 60                     -- seconds after which a queue that lacks `explain` is asked again
 
 local unexplained_until = {}                 -- queue -> a time by guards.clock
-local warned = {}                            -- queue -> method -> true
+local warned = {}                            -- queue -> topic -> true
 
 ---@param queue table
----@param method string
----@param consequence string
----@param problem any
-local function warn_once(queue, method, consequence, problem)
+---@param topic string
+---@param text string
+local function warn_once(queue, topic, text)
   warned[queue] = warned[queue] or {}
-  if not warned[queue][method] then
-    warned[queue][method] = true
-    guards.warn(method .. " was refused, so " .. consequence .. ": " .. tostring(problem))
+  if not warned[queue][topic] then
+    warned[queue][topic] = true
+    guards.warn(text)
   end
 end
 
@@ -35,7 +34,7 @@ local function send_text(queue, receipt, text)
   end
   if type(result) ~= "table" or result.code == "denied" or result.code == "not_found" then
     unexplained_until[queue] = guards.clock() + explain_again
-    warn_once(queue, "explain", "the errors of jobs are not recorded", result)
+    warn_once(queue, "explain", "explain was refused, so the errors of jobs are not recorded: " .. tostring(result))
   end
   return false
 end
@@ -72,6 +71,12 @@ function outcomes.send(queue, receipt, method, delay)
   elseif method == "fail" then
     return queue:fail(receipt, delay), method
   end
+  if method == "snooze" and type(delay) == "number" then
+    if delay > delay_most then
+      warn_once(queue, "delay", "snooze is limited to a day, so the job runs again sooner")
+    end
+    delay = math.min(math.max(delay, 0), delay_most)
+  end
   local ok, result = pcall(function()
     if method == "snooze" then
       return queue:snooze(receipt, delay)
@@ -83,7 +88,7 @@ function outcomes.send(queue, receipt, method, delay)
   elseif not guards.is_refusal(result) then
     error(result, 0)
   end
-  warn_once(queue, method, "the job fails instead, and uses a try", result)
+  warn_once(queue, method, method .. " was refused, so the job fails instead, and uses a try: " .. tostring(result))
   local is_delay = type(delay) == "number" and delay >= 0
   return queue:fail(receipt, is_delay and math.min(delay, delay_most) or 0), "fail"
 end

@@ -39,6 +39,9 @@ func TestFailingJobs(t *testing.T) {
 				r.lua(queue, fmt.Sprintf(`local want = {%s}
 for _, job in ipairs(q:details("dead")) do assert(job.error == want[job.value], job.value .. ": " .. tostring(job.error)) end`, test.errors))
 			}
+			if test.runs == chosenRuns {
+				r.awaitLua(queue, `q:delayed() == 1 and q:list("delayed")[1].tries == 0`)
+			}
 			r.lua(queue, `q:put("end")`)
 			if runs := p.readLine(); runs != test.runs {
 				t.Errorf("%s ran %s, want %s", queue, runs, test.runs)

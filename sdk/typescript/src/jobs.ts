@@ -119,6 +119,10 @@ export class _RunningJob<T> {
   /** Does what the handler has asked for. */
   async #choose(outcome: _Outcome, delay = this.#delay, error?: unknown): Promise<void> {
     this.#failing = true;
+    if (outcome === "snooze") {
+      if (delay > _DELAY_MAX) _warnOnce(`${this.#object}:snooze is limited to a day, so the job runs again sooner`);
+      delay = Math.min(Math.max(delay, 0), _DELAY_MAX);
+    }
     if (!(delay >= 0)) throw new globalThis.RangeError("the delay must be a number of seconds");
     if (this.#outcome === "ack") {
       const method = outcome === "give_up" ? "giveUp" : outcome;
