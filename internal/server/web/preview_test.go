@@ -1,9 +1,14 @@
 package web
 
 import (
+	"net/http/httptest"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/syncsh/syncsh/internal/server/node"
+	"github.com/syncsh/syncsh/internal/test/cluster"
+	"github.com/syncsh/syncsh/internal/test/memnet"
 )
 
 func TestDryRunOfALongListHasOnlyEdits(t *testing.T) {
@@ -25,4 +30,31 @@ func TestDryRunsTakeTurns(t *testing.T) {
 	<-turns
 	s.expect(422, `/exec:1: no`, "POST /v1/exec", `{"source":"error('no')","dry_run":true}`)
 	s.expect(200, `/^{"values":\[1\]`, "POST /v1/exec", `{"source":"1","dry_run":true}`)
+}
+
+func TestDryRunKeepsNoTurnWithoutALeader(t *testing.T) {
+	memnet.Run(t, "partition", func(t *testing.T) {
+		c := cluster.Start(t, 3, nil)
+		c.AwaitHealthy()
+		s := OfNode(c.Nodes[0], nil)
+		s.previews.turns = make(chan struct{}, 1)
+		go s.Serve(c.Nodes[0].Web())
+		dryRun := func(options string) string {
+			body := strings.NewReader(`{"source":"1","dry_run":true}`)
+			w := httptest.NewRecorder()
+			s.routes().ServeHTTP(w, httptest.NewRequest("POST", "http://127.0.0.1/v1/exec?"+options, body))
+			return w.Body.String()
+		}
+		memnet.Of(t).Drop(func(memnet.Packet) bool { return true })
+		time.Sleep(10 * time.Second)
+		linearizable := make(chan string)
+		go func() { linearizable <- dryRun("timeout=10s") }()
+		time.Sleep(time.Second)
+		if got := dryRun("timeout=2s&read=stale"); !strings.Contains(got, `"values":[1]`) {
+			t.Errorf("stale: got %s, want the result", got)
+		}
+		if got := <-linearizable; !strings.Contains(got, `"no_leader"`) {
+			t.Errorf("linearizable: got %s, want no_leader", got)
+		}
+	})
 }
