@@ -13,7 +13,7 @@ import (
 // A query may take all of the client's timeout at a node that sends keepalives. If they end, it moves.
 func TestSlowQueries(t *testing.T) {
 	dir := writeRuntimes(t)
-	wholeTimeout := regexp.MustCompile(`query-timeout=(1\d|20)\b`)
+	wholeTimeout := regexp.MustCompile(`query-timeout=1\d\.\d+`) // just under 20 s, so that the node can say why a query timed out
 	for _, client := range []struct{ name, command, program string }{
 		{"typescript", "node", `console.log(...(await Promise.all([cluster.query("o", "m", []), cluster.query("o", "m", [])])))`},
 		{"python", "python3", `print(*2 * [Cluster(timeout=20, read="stale").query("o", "m")])`},

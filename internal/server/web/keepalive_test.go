@@ -38,7 +38,7 @@ var frontEnds = map[string]func(*testing.T, *cluster.Cluster) http.HandlerFunc{
 // postQueries sends a batch with a timeout of 3 s, whose queries may take 5 s.
 func postQueries(t *testing.T, serve http.HandlerFunc, lines string) (w *httptest.ResponseRecorder, took time.Duration) {
 	r := httptest.NewRequestWithContext(t.Context(), "POST", "http://127.0.0.1/v1/calls?read=linearizable&timeout=3s", strings.NewReader(lines))
-	r.Header.Set("Prefer", "order=any, query-timeout=5")
+	r.Header.Set("Prefer", "order=any, query-timeout=5.000")
 	w = httptest.NewRecorder()
 	began := time.Now()
 	serve(w, r)
