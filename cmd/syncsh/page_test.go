@@ -37,8 +37,8 @@ func TestCommandsPageIsFresh(t *testing.T) {
 // unrelatedFlags is the title of the group whose flags a command lists one by one.
 const unrelatedFlags = "Others"
 
-// flagGroups are the flags that many commands have. The reference explains each group once.
-var flagGroups = []struct {
+// sharedFlags are the flags that many commands have. The reference explains each group once.
+var sharedFlags = []struct {
 	title string
 	flags []string
 }{
@@ -70,7 +70,7 @@ func commandReference(root *cobra.Command) string {
 	call, _, _ := root.Find([]string{"call"})
 	shared := pflag.NewFlagSet("shared", pflag.ContinueOnError)
 	b.WriteString("\n## Shared flags and notes\n")
-	for _, group := range flagGroups {
+	for _, group := range sharedFlags {
 		flags := pflag.NewFlagSet(group.title, pflag.ContinueOnError)
 		for _, name := range group.flags {
 			flags.AddFlag(call.Flags().Lookup(name))
@@ -130,7 +130,7 @@ func writeHelp(b *strings.Builder, cmd *cobra.Command, shared *pflag.FlagSet) {
 
 // flagLinks returns a link for each group whose flags are all among names, and for each other flag.
 func flagLinks(names []string) (links []string) {
-	for _, group := range flagGroups {
+	for _, group := range sharedFlags {
 		var single []string
 		for _, name := range group.flags {
 			if slices.Contains(names, name) {
