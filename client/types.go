@@ -234,6 +234,8 @@ type Migration = command.Migration
 //		ClockMs  int64  // wall clock at the time of the response, in Unix time
 //		FilesMax int    // the process's limit on open files
 //
+//		ProcessBytes int64 // resident memory; 0 if the node is too old to report it
+//
 //		// The limits of --history. Both are 0 if the node keeps none.
 //		HistorySeconds int64
 //		HistoryBytes   int64

@@ -120,6 +120,7 @@ list(print, "", _G)
 local timer, call = every(1, print), counter.async:inc(1)
 listPresentFields(print, "syncsh.Timer.", timer, "stop await wait")
 listPresentFields(print, "syncsh.Call.", call, "stop await wait")
+listPresentFields(print, "Selection:", table.with_index(counter, "any"), "where get count range page")
 timer:stop()
 `, nil)
 	if err != nil {
