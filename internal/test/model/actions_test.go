@@ -58,7 +58,7 @@ var actions = []action{
 		}
 		return command.AppendTimersAfter(nil, command.RetryTimers, pick[uint64](g, 0, 0, 1))
 	}},
-	{"discard timer", 3, func(g *generator) []byte {
+	{"discard timer", 6, func(g *generator) []byte {
 		return command.AppendTimers(nil, command.DiscardTimers, pick(g, append(failedTimers(g.m), 1)...))
 	}},
 	{"create", 5, func(g *generator) []byte {
