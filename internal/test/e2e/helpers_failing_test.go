@@ -22,9 +22,14 @@ func (r *helperRun) pauseQueues(ctx context.Context) {
 		return
 	}
 	random := rand.New(rand.NewPCG(r.seed, 3))
+	pauses := map[string]int{}
 	for ctx.Err() == nil {
 		jobs := map[string][]string{}
 		for _, driver := range r.history.drivers {
+			if r.countGivenUp(driver) < pauses[driver] { // on a busy host, its backlog would grow without end
+				continue
+			}
+			pauses[driver]++
 			queue := "jobs_" + driver
 			r.call(queue, "pause")
 			jobs[queue] = []string{
@@ -41,6 +46,12 @@ func (r *helperRun) pauseQueues(ctx context.Context) {
 		}
 		time.Sleep(15 * pace())
 	}
+}
+
+func (r *helperRun) countGivenUp(driver string) int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(r.history.recordsOf("give-up", driver))
 }
 
 // recordDeadLetters records the dead letters of the drivers' own queues.
