@@ -398,6 +398,7 @@ func TestDropAll(t *testing.T) {
 }
 
 // BenchmarkLoadTimers measures the pause of a commit for each timer.
+// Run it with -benchtime 5x.
 func BenchmarkLoadTimers(b *testing.B) {
 	for _, timers := range []int{1000, 10_000, 100_000} {
 		for _, kind := range []string{"new", "replace"} {

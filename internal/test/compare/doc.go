@@ -64,7 +64,8 @@
 //
 // The flat and nested records are workloads/records.lua and workloads/orders.lua. After the inserts come
 // 1,000,000 scattered updates of one number, with 1,024 in flight. "At rest" is at least 12 s later. These
-// are measured once.
+// are measured once, as is the server's CPU time for an update. A second syncsh node has a quota of 1.25 times
+// the records' size, so that it packs them.
 //
 // Each server then writes a snapshot, which for Redis is a rewrite of its append-only file, and is killed and
 // restarted once per round. A restart ends with the first successful read. Its figures are medians, and a

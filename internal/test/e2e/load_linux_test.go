@@ -13,6 +13,7 @@ import (
 
 // BenchmarkLoadAgainstImport compares the two ways to fill an object. It puts the same b.N records into
 // two new durable clusters of three nodes, with import and with load, while a neighbour makes calls.
+// Run it with -benchtime 1000000x.
 func BenchmarkLoadAgainstImport(b *testing.B) {
 	const script = `local Users, Neighbour = object "users", object "neighbour"
 function Users:init() self.rows = {} end

@@ -11,6 +11,7 @@ import (
 
 // BenchmarkLoadMemory puts back an object of b.N rows, which is a node's whole state, from between two
 // snapshots. It compares the memory of the node and the command with the advised six times the state.
+// Run it with -benchtime 400000x.
 func BenchmarkLoadMemory(b *testing.B) {
 	b.Setenv("GOGC", "")
 	b.Run("records", func(b *testing.B) {

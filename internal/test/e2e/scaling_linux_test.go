@@ -263,6 +263,7 @@ func BenchmarkScalingSessions(b *testing.B) {
 }
 
 // BenchmarkScalingObservers measures what observers add to the CPU time of the leader of three voters.
+// Run it with -benchtime 1x.
 func BenchmarkScalingObservers(b *testing.B) {
 	for _, observers := range []int{0, 4} {
 		b.Run(fmt.Sprint(observers), func(b *testing.B) {

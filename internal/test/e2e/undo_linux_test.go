@@ -13,11 +13,12 @@ import (
 	"github.com/syncsh/syncsh/client"
 )
 
-// BenchmarkUndo measures the figures of docs/reference/BENCHMARKS.md. In an object of b.N records, on three durable
+// BenchmarkUndo measures an undo and the calls beside it. In an object of b.N records, on three durable
 // nodes, it undoes one bad call on a record that customers keep changing, and repeats that a few times.
 //
 // The pause is the longest call of the customers that is in flight when the repair enters the log. The other
 // calls show what the replay costs them, and the quiet ones what they took before the command started.
+// Run it with -benchtime 1000000x.
 func BenchmarkUndo(b *testing.B) {
 	const undos, batch = 5, 2000
 	b.Setenv("GOGC", "")
