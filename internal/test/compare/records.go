@@ -107,7 +107,7 @@ func (t *testbed) startRecordsNode(d *dataset, s system, purpose string, quota i
 	}
 	store := &syncshRecords{t: t, object: d.object, c: node, addr: addr}
 	server := &recordsServer{recordStore: store, system: s, records: d.size(t.accounts), process: t.newest()}
-	return server, node.SetSetting(t.ctx, "state_bytes", quota)
+	return server, node.SetSetting(t.ctx, "state_bytes", float64(quota))
 }
 
 // startPacked starts a node that must pack the records that another one holds, and fills it.
