@@ -314,8 +314,8 @@ func TestTablesOfTailsAndObjects(t *testing.T) {
 		objects: []objectCost{{"`lock:release`", "a script", 12, 4}},
 	}
 	for _, want := range []string{
-		"| a snapshot | 2.0 | 2.0 | 20 | 20 |\n",
-		"| large calls that fill log files | 5.0 | 5.0 |  |  |\n",
+		"| a snapshot | 2.0 | 20 |\n",
+		"| large calls that fill log files | 5.0 |  |\n",
 		"| `lock:release` | a script | 12 | 4.0 | 3.0 |",
 	} {
 		if !strings.Contains(r.markdown(), want) {
