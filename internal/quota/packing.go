@@ -26,13 +26,15 @@ func (l *Limits) UnpackedCapacity() int64 {
 	return min(l.Capacity(), max(l.Derived, l.Unpacked))
 }
 
-// MayNeedPacking is a quick test for an upper bound of the unpacked size. If it fails, so do Outgrown and ExceedsLowQuota.
-func (l *Limits) MayNeedPacking(unpacked int64) bool {
+// PackingThreshold returns the unpacked size up to which neither Outgrown nor ExceedsLowQuota can hold.
+func (l *Limits) PackingThreshold() int64 {
 	if l.IsLow() {
-		return unpacked > withMargin(l.Chosen)
+		return withMargin(l.Chosen)
 	}
-	capacity := l.UnpackedCapacity()
-	return capacity > 0 && unpacked > withMargin(capacity)
+	if capacity := l.UnpackedCapacity(); capacity > 0 {
+		return withMargin(capacity)
+	}
+	return Max
 }
 
 // Outgrown reports whether a state needs packing to fit the voters' memory.

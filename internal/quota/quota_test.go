@@ -48,7 +48,7 @@ func TestPackingProperties(t *testing.T) {
 		l.Default = l.Derived + optional()
 		s := Sizes{Unpacked: 1 + r.Int64N(128*mib)}
 		s.Saving = r.Int64N(s.Unpacked)
-		if (l.Outgrown(s) || l.ExceedsLowQuota(s)) && !l.MayNeedPacking(s.Unpacked) {
+		if (l.Outgrown(s) || l.ExceedsLowQuota(s)) && s.Unpacked <= l.PackingThreshold() {
 			t.Fatalf("under %+v, the quick test misses %+v", l, s)
 		}
 		next := l
