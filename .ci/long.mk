@@ -31,7 +31,7 @@ specs: build ## the specs of the built-in objects: SEEDS=200 simulated clusters 
 	@$(call positive,SEEDS)
 	bin/syncsh test scripts/spec --seeds $${SEEDS:-200}
 
-model: ## the state machine's features in combination, checked by equivalences: SEEDS=1000
+model: ## the state machine's features in combination, checked by equivalences: SEEDS=1000, at over a second each
 	@$(call positive,SEEDS)
 	$(TEST) -count=1 -timeout 240m -run '^TestModel$$' ./internal/test/model -seeds $${SEEDS:-1000}
 

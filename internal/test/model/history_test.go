@@ -153,7 +153,8 @@ func rehearse(r *run, p *history.Past, scripts []command.Script, from, to raft.I
 		}
 	}
 	if m, d := firstDifference(found); d != nil {
-		if r.steps[d.Index].haltedMigrations == 0 || !followsFromFinishing(m, d, &found.Deployed) {
+		expected := followsFromFinishing(m, d, &found.Deployed) || parksTimerAgain(r, d)
+		if r.steps[d.Index].haltedMigrations == 0 || !expected {
 			return fmt.Errorf("rehearse from %d to %d: %s at %d: %s %s", from, to, m.Name, d.Index, d.Kind, d.Error)
 		}
 	}
@@ -202,6 +203,13 @@ func followsFromFinishing(m *history.Method, d *history.Difference, deployed *co
 		return slices.ContainsFunc(deployed.Scripts, func(s command.Script) bool { return strings.Contains(s.Source, "lean = true") })
 	}
 	return d.Error == "script: flaky"
+}
+
+// parksTimerAgain reports whether a difference is that of a tick whose timer, having been retried, went back to
+// waiting for a halted migration. Where the scripts have finished that migration, the timer has run already.
+func parksTimerAgain(r *run, d *history.Difference) bool {
+	before, s := r.steps[d.Index-1], r.steps[d.Index]
+	return d.Kind == history.OtherResult && s.command.Kind == command.Tick && s.failedTimers > before.failedTimers
 }
 
 // callsAfterLoads counts the calls in (from, to] that follow the commit of a load in the same entry.
