@@ -20,8 +20,8 @@ func building(err error) *Error {
 
 // awaitIndexes repeats a deploy whose first attempt has found its indexes unfinished.
 //
-// The cluster fails a waiting deploy that a later one overtakes, but forgets that after a minute, and reports it to just
-// one client. So the further attempts are also conditional on the sources that the first one found.
+// The cluster fails a waiting deploy that a later one overtakes, but forgets that after a minute. So the further
+// attempts are also conditional on the sources that the first one found.
 func (c *Client) awaitIndexes(ctx context.Context, op Op, mode Mode, payload []byte, first *Error) (Result, error) {
 	deploy, _ := command.Decode(payload) // the cluster has read it
 	conditional, ok := command.AppendConditional(nil, deploy.Scripts, first.Value)

@@ -80,6 +80,24 @@ func TestWaitingDeployKeepsLaterOne(t *testing.T) {
 	}
 }
 
+// Once the client has reported the conflict, its user can deploy the same scripts at once.
+func TestOvertakenDeployCanBeMadeAgain(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		c := cluster.Start(t, 1, nil).Dial(client.Config{})
+		_, _, err := c.Deploy(t.Context(), slowShop(3, ""))
+		check(err)
+		ctx := api.WithProgress(t.Context(), &onProgress{func() {
+			_, _, err := c.Deploy(t.Context(), slowShop(3, " "))
+			check(err)
+		}})
+		for _, want := range []error{client.ErrConflict, nil} {
+			if _, _, err := c.Deploy(ctx, slowShop(3, slowIndex)); !errors.Is(err, want) {
+				t.Fatalf("got %v, want %v", err, want)
+			}
+		}
+	})
+}
+
 // A deploy that fails after its build leaves nothing behind.
 func TestFailedDeployFreesIndexes(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {

@@ -189,6 +189,11 @@ func TestLaterDeployOvertakesWaitingOne(t *testing.T) {
 			r.apply(later)
 			r.finishBuilds()
 			r.failsForGood(waiting, "shop.lua"+command.Conflict)
+			r.clock += stageIdleMs - 1000
+			r.apply(command.AppendTick(nil))
+			r.failsForGood(waiting, "for up to a minute") // after a lost response, or from a second client
+			r.clock += 1000
+			r.apply(command.AppendTick(nil))
 			r.apply(waiting) // on purpose, this time
 			r.finishBuilds()
 			r.mustApply(waiting)
