@@ -332,7 +332,7 @@ func TestHeadlinesNameTheLosses(t *testing.T) {
 			datasets[len(datasets)-1]: {syncsh1: {atRest: 410, updateCPU: 10}, packedSyncsh: {atRest: 170, updateCPU: 18}, redis1: {atRest: 100}},
 		},
 	}
-	const want = "flat records take 2.0 times the memory that Redis needs, and nested ones 4.1 times.\n" +
+	const want = "flat records take 2.0 times the resident memory that Redis needs, and nested ones 4.1 times.\n" +
 		"Packed, they take 1.5 and 1.7 times, and an update takes 1.3 and 1.8 times the CPU"
 	if !strings.Contains(r.headlines(), want) {
 		t.Errorf("no %q in\n%s", want, r.headlines())

@@ -78,7 +78,7 @@ func (r *report) writeHeadlineMemory(b *strings.Builder) {
 	cpu := func(results map[system]recordsResult) string {
 		return number(ratio(results[packedSyncsh].updateCPU, results[syncsh1].updateCPU))
 	}
-	fmt.Fprintf(b, "At rest after updates, unpacked flat records take %s times the memory that Redis needs, and nested ones %s times.\n",
+	fmt.Fprintf(b, "At rest after updates, unpacked flat records take %s times the resident memory that Redis needs, and nested ones %s times.\n",
 		atRest(flat, syncsh1), atRest(nested, syncsh1))
 	fmt.Fprintf(b, "Packed, they take %s and %s times, and an update takes %s and %s times the CPU of an unpacked one.\n",
 		atRest(flat, packedSyncsh), atRest(nested, packedSyncsh), cpu(flat), cpu(nested))
