@@ -1,0 +1,132 @@
+package luafsm
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/syncsh/syncsh/internal/command"
+)
+
+// A deploy that waits for its indexes may meet a later one:
+//
+//   - If that has another source for one of its scripts, it is overtaken, and fails. It must never overwrite a hotfix.
+//   - If that only indexes the same objects, it loses its build, and begins again once the later one has ended.
+//   - Nobody would repeat a node's startup files. So if they are overtaken they wait too, and are given up only if the
+//     later deploy takes effect.
+
+// inEffect stands for the stage of a deploy that has taken effect.
+const inEffect stageID = 0
+
+// overtake applies those rules for a later deploy, whose stage is by. No transaction may be open.
+func (m *Machine) overtake(scripts []command.Script, changed []*object, by stageID) {
+	if m.current.dry {
+		return
+	}
+	if m.limits.has(quirkNoTurns) {
+		by = inEffect
+	}
+	for _, s := range m.stages() {
+		contested := map[string]bool{}
+		for _, o := range changed {
+			if _, staged := s.classes[o.class]; staged {
+				contested[o.class] = true
+			}
+		}
+		fails := m.limits.has(quirkNoTurns)
+		sources := s.sources()
+		for _, later := range scripts {
+			hash, ok := sources[later.Name]
+			if !ok || hash == hashOf(later.Source) {
+				continue
+			}
+			contested[later.Name] = true
+			fails = true
+			if by == inEffect {
+				m.noteOvertaken(later.Name, hash)
+			}
+		}
+		if len(contested) == 0 {
+			continue
+		}
+		if final := s.overtaken && s.behind == inEffect; !final {
+			s.behind = by
+		}
+		reason := ""
+		if fails {
+			s.overtaken = true
+			reason = slices.Max(slices.Collect(maps.Keys(contested))) + command.Conflict
+		}
+		m.failStage(s, reason)
+	}
+}
+
+// isBehind reports whether a deploy that has displaced a stage has yet to end. Several may have overtaken it.
+func (m *Machine) isBehind(s *stage) bool {
+	if s.behind == inEffect {
+		return false
+	}
+	return slices.ContainsFunc(m.stages(), func(other *stage) bool {
+		return !other.overtaken && (other.id == s.behind || other.contradicts(s))
+	})
+}
+
+// contradicts reports whether two stages have different sources for a script.
+func (s *stage) contradicts(other *stage) bool {
+	sources := s.sources()
+	for name, hash := range other.sources() {
+		if own, ok := sources[name]; ok && own != hash {
+			return true
+		}
+	}
+	return false
+}
+
+// errBehind asks such a stage's client to repeat its deploy. Clients wait for as long as its text changes.
+func (m *Machine) errBehind() error {
+	var steps int64
+	for _, s := range m.stages() {
+		steps += s.steps
+	}
+	return errBuilding(fmt.Sprintf("behind another deploy, step %d", steps))
+}
+
+// checkTurn returns an error if a deploy's stage has failed, or must still wait.
+func (m *Machine) checkTurn(id stageID) error {
+	s := m.stage(id)
+	switch {
+	case s == nil:
+		return nil
+	case s.outcome() == nil && m.isBehind(s):
+		return m.errBehind()
+	}
+	return s.outcome()
+}
+
+// awaitRival keeps startup files waiting while the deploy that has overtaken them may still fail, and lets them begin
+// again if it has failed. No transaction may be open.
+func (m *Machine) awaitRival(id stageID) error {
+	switch s := m.stage(id); {
+	case s == nil || s.behind == inEffect:
+	case m.isBehind(s):
+		return m.errBehind()
+	default:
+		m.unstageIndexes(id)
+	}
+	return nil
+}
+
+// noteOvertaken adds a source to a script's lineage, as if it had been deployed when its build began. A node whose
+// startup file has that source then skips it, also after the stage has expired.
+func (m *Machine) noteOvertaken(script, hash string) {
+	l := m.lineageOf(script)
+	if l.sources == "" {
+		return
+	}
+	l.sources = withRecord(l.sources, hash, sourcesMax)
+	deployed, _ := m.code.source(script)
+	l.forgetOffers(hashOf(deployed)) // or else the file would count as an edit
+	m.begin()
+	m.setLineage(script, l)
+	m.commit()
+}
