@@ -100,3 +100,28 @@ func liveHeapBytes() int {
 	runtime.ReadMemStats(&m)
 	return int(m.HeapAlloc)
 }
+
+// The parts of strings that the machine itself hands out or stores must not retain the rest either.
+func TestStoredPartsPinNothing(t *testing.T) {
+	const script = `local T = object("t", {indexes = {todo = {by_url = {"url"}}}})
+local long = ("x"):rep(4000)
+function T:init() self.todo, self.done = {}, {} end
+function T.replicated:id(n)
+  self.todo["page" .. n] = {url = long .. n}
+  for id in table.with_index(self, "by_url"):range() do self.todo[id], self.done[id] = nil, true end
+end
+function T.replicated:timer(n) after(0, "fail", n) end
+function T.replicated:fail(n) error(n .. long) end`
+	for _, method := range []string{"id", "timer"} {
+		r := newRig(t)
+		r.mustDeploy("t.lua", script)
+		start := liveHeapBytes()
+		for n := range 1000 {
+			r.mustApply(command.AppendCall(nil, 0, 0, "t", method, args(n)))
+			r.tick()
+		}
+		if uncounted := liveHeapBytes() - start - int(r.m.Size()); uncounted > 2<<20 {
+			t.Errorf("%s: %d bytes are held beyond the state's size", method, uncounted)
+		}
+	}
+}

@@ -16,6 +16,8 @@ type Usage struct {
 	Packed bool `msgpack:"packed,omitempty" json:"packed,omitempty"`
 	// Indexes are the largest indexes, in descending order of size. Bytes includes them, but Objects does not.
 	Indexes []IndexUsage `msgpack:"indexes,omitempty" json:"indexes,omitempty"`
+	// WriteLimit is the memory that a call may now hold for its changes, or 0 if there is no limit.
+	WriteLimit int64 `msgpack:"write_limit,omitempty" json:"write_limit,omitempty"`
 }
 
 // IndexUsage is the size of one index of one object.
