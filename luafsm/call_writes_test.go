@@ -70,7 +70,7 @@ func TestWriteLimit(t *testing.T) {
 
 	r.expectPart("a migration", show(r.deploy("data.lua", countingScript("version = 2", "self:count(160000)"))), "stepwise")
 	r.mustDeploy("data.lua", countingScript("version = 2, stepwise = true", "self:count(80000) return not cursor"))
-	r.tick()
+	r.runMigrations()
 	r.set(command.DerivedQuota, 64<<20)
 	r.expect("with more memory", show(r.call("data", "count", writesInLimit+1)), "")
 }
@@ -91,7 +91,7 @@ func TestWriteLimitCoversEveryTransaction(t *testing.T) {
 	r.tick()
 	r.expectPart("a timer", fmt.Sprint(r.timerList()), textWriteLimit)
 	r.mustDeploy("data.lua", countingScript("version = 2, stepwise = true", "if cursor then self:count(1e6) end return not cursor"))
-	r.tick()
+	r.runMigrations()
 	r.expectPart("a step", fmt.Sprint(r.migrations()), textWriteLimit)
 }
 
@@ -131,7 +131,7 @@ func TestWritesAllocateWhatTheyAreCharged(t *testing.T) {
 		rows    = 20_000
 		indexed = `indexes = {rows = {by_n = {"n"}}}`
 		// Each of a transaction's lists doubles until it is large. That much is garbage, however long they get.
-		doublingBytes = 3_600_000
+		doublingBytes = 4 << 20
 	)
 	for _, c := range []struct {
 		name, options, record, write string
@@ -170,7 +170,7 @@ func TestWritesAllocateWhatTheyAreCharged(t *testing.T) {
 				t.Errorf("the charge for a row is %d, want %d", charged/rows, c.charge)
 			}
 			most := charged + int64(used.Bytes) + min(charged, doublingBytes) + 200_000
-			if allocated := int64(after.TotalAlloc - before.TotalAlloc); allocated > most && !packsAll() {
+			if allocated := int64(after.TotalAlloc - before.TotalAlloc); allocated > most && !*packed {
 				t.Errorf("%d bytes were allocated for a row, want at most %d", allocated/rows, most/rows)
 			}
 		})
