@@ -33,7 +33,7 @@ specs: build ## the specs of the built-in objects: SEEDS=200 simulated clusters 
 
 model: ## the state machine's features in combination, checked by equivalences: SEEDS=1000, at over a second each
 	@$(call positive,SEEDS)
-	$(TEST) -count=1 -timeout 240m -run '^TestModel$$' ./internal/test/model -seeds $${SEEDS:-1000}
+	$(TEST) -count=1 -timeout 240m -run '^TestModel(OfRivals)?$$' ./internal/test/model -seeds $${SEEDS:-1000}
 
 mutants: ## plant bugs one after the other; the simulator must find each (MUTANTS=all SEEDS=2000)
 	@$(call positive,SEEDS)
