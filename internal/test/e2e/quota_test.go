@@ -66,6 +66,7 @@ function B.query:count() return #self.rows end`,
 	}
 
 	backup := filepath.Join(c.dir, "full.snap")
+	c.syncsh("snapshot", "-c", p.addr)
 	c.syncsh("backup", backup, "-c", p.addr)
 	for _, path := range []string{backup, p.data} {
 		if out := c.syncsh("inspect", path); !strings.Contains(out, fmt.Sprint(wantStateBytes)) {

@@ -160,7 +160,7 @@ func (o *operator) transfer() {
 	o.logf("  transfer to %s: %v", to.name, err)
 }
 
-// backUp tries to take a backup, which makes a node write a snapshot.
+// backUp tries to take a backup, which makes a node write a copy of its state.
 func (o *operator) backUp() {
 	from := o.anyMember()
 	err := o.command(rotated(o.addrs, from.at), func(c *client.Client) error {
