@@ -1,18 +1,21 @@
 package dryrun
 
 import (
-	"context"
 	"errors"
 	"io"
 	"runtime/debug"
 	"time"
 
+	"github.com/syncsh/syncsh/internal/server/memory"
 	"github.com/syncsh/syncsh/luafsm"
 )
 
 const (
 	// reserveBytes is the memory that the command leaves free, for a node beside it and for what a step allocates.
 	reserveBytes = 96 << 20
+	// lastBytes is the spare memory at which the trial gives up in the middle of a step. If it were to run
+	// out, the kernel might kill the whole container.
+	lastBytes = 16 << 20
 	// measureEvery limits the cost of measuring, which reads several files.
 	measureEvery = 20 * time.Millisecond
 	// The copy is packed if it would take more than 1/roomShare of the free memory. The rest is for the values
@@ -23,30 +26,32 @@ const (
 // errMemory is returned when the copy would use up the memory.
 var errMemory = errors.New("this host has too little free memory for a copy of the state")
 
-// A guard stops the trial when it is interrupted, or before it runs out of memory.
-type guard struct {
-	ctx      context.Context
-	free     func() int64
-	measured time.Time
+// lacks reports whether fewer than the given bytes are free, even without the garbage.
+func lacks(free func() int64, bytes int64) bool {
+	if free() >= bytes {
+		return false
+	}
+	debug.FreeOSMemory()
+	return free() < bytes
 }
+
+// A guard stops the trial before it runs out of memory.
+type guard struct{ measured time.Time }
 
 // check is cheap enough to call for every step and read.
 func (g *guard) check() error {
 	if time.Since(g.measured) < measureEvery {
-		return g.ctx.Err()
+		return nil
 	}
-	if g.free() < reserveBytes {
-		debug.FreeOSMemory()
-		if g.free() < reserveBytes {
-			return errMemory
-		}
+	if lacks(memory.Free, reserveBytes) {
+		return errMemory
 	}
 	g.measured = time.Now()
-	return g.ctx.Err()
+	return nil
 }
 
 // room returns the copy's luafsm.Options.Room.
-func (g *guard) room() int64 { return max((g.free()-reserveBytes)/roomShare, luafsm.LeastRoom) }
+func room() int64 { return max((memory.Free()-reserveBytes)/roomShare, luafsm.LeastRoom) }
 
 // A guardedReader fails when its guard does.
 type guardedReader struct {
