@@ -3,83 +3,28 @@ package luafsm
 // This file formats paths and values for the summary of a trial, as short lines of Lua.
 
 import (
-	"fmt"
-	"strings"
+	"math"
 	"unicode/utf8"
 
-	"github.com/syncsh/syncsh/internal/lua/lualib"
 	"github.com/syncsh/syncsh/luafsm/state"
 	lua "github.com/yuin/gopher-lua"
 )
 
 const (
-	briefDepth        = 2   // levels shown of a changed table
-	briefEntriesMax   = 3   // entries shown of a table
-	briefBytesMax     = 40  // bytes shown of a string
-	briefPathBytesMax = 500 // bytes shown of a path, which is of use only if it is whole
+	briefDepth        = 2                // levels shown of a changed table
+	briefEntriesMax   = 3                // entries shown of a table
+	briefBytesMax     = shortStringBytes // bytes shown of a string
+	briefPathBytesMax = 500              // bytes shown of a path, which is of use only if it is whole
 )
 
 // briefPath formats a path that starts with an object's name. A nil key stands for any key.
 func briefPath(path []lua.LValue) string {
-	text := path[0].String()
-	for _, k := range path[1:] {
-		room := briefPathBytesMax - len(text)
-		switch {
-		case room <= 0:
-			return text + "..."
-		case k == lua.LNil:
-			text += "[*]"
-		case isBareKey(k):
-			text += "." + k.String()
-		case k.Type() == lua.LTString:
-			text += "[" + briefString(k.String(), room) + "]"
-		default:
-			text += briefKey(k)
-		}
-	}
-	return text
+	return formatPath(path[0].String(), path[1:], briefPathBytesMax)
 }
 
-// briefKey formats a key as a table constructor has it.
-func briefKey(k lua.LValue) string {
-	if isBareKey(k) {
-		return k.String()
-	}
-	return "[" + brief(nil, k, 0) + "]"
-}
-
-// isBareKey reports whether a key is a short name that needs no brackets.
-func isBareKey(k lua.LValue) bool {
-	name, ok := k.(lua.LString)
-	return ok && state.IsName(string(name)) && !lualib.IsKeyword(string(name))
-}
-
-// brief formats a value on one short line, with tables to the given depth.
+// brief formats a value on one short line, with tables to the given depth. The other limits make one of room needless.
 func brief(view *state.Version, v lua.LValue, depth int) string {
-	switch v := v.(type) {
-	case lua.LNumber:
-		return lualib.NumberLiteral(float64(v))
-	case lua.LString:
-		return briefString(string(v), briefBytesMax)
-	}
-	t, ok := state.TableOf(v)
-	if !ok {
-		return v.String()
-	}
-	var entries []string
-	t.Each(view, func(k, v lua.LValue) bool {
-		if depth == 0 || len(entries) == briefEntriesMax {
-			entries = append(entries, fmt.Sprintf("... %d in all", t.Count(view)))
-			return false
-		}
-		entry := brief(view, v, depth-1)
-		if k != lua.LNumber(len(entries)+1) {
-			entry = briefKey(k) + " = " + entry
-		}
-		entries = append(entries, entry)
-		return true
-	})
-	return "{" + strings.Join(entries, ", ") + "}"
+	return formatValue(view, v, printLimits{room: math.MaxInt32, depth: depth, entries: briefEntriesMax, terse: true})
 }
 
 // briefShowsAll reports whether brief leaves out no entry of a value.
@@ -96,22 +41,7 @@ func briefShowsAll(view *state.Version, v lua.LValue, depth int) bool {
 	return all
 }
 
-func briefString(s string, bytesMax int) string {
-	if len(s) <= bytesMax {
-		return lualib.PrintableLiteral(s)
-	}
-	return lualib.PrintableLiteral(s[:characterStart(s, bytesMax)]) + "..."
-}
-
-// characterStart returns the offset of the UTF-8 character that includes s[i], or i if there is none.
-func characterStart(s string, i int) int {
-	for start := i; start >= 0 && start > i-utf8.UTFMax; start-- {
-		if utf8.RuneStart(s[start]) {
-			return start
-		}
-	}
-	return i
-}
+func briefString(s string) string { return brief(nil, lua.LString(s), 0) }
 
 // briefChange formats an old and a new value so that their difference shows. If both are tables, one
 // must be a list and the other a map.
@@ -137,8 +67,8 @@ func briefStringChange(old, now string) string {
 		same++
 	}
 	if same <= briefBytesMax-utf8.UTFMax || max(len(old), len(now)) <= briefBytesMax {
-		return briefString(old, briefBytesMax) + " -> " + briefString(now, briefBytesMax)
+		return briefString(old) + " -> " + briefString(now)
 	}
 	start := characterStart(old, same-briefBytesMax/2)
-	return "..." + briefString(old[start:], briefBytesMax) + " -> ..." + briefString(now[start:], briefBytesMax)
+	return "..." + briefString(old[start:]) + " -> ..." + briefString(now[start:])
 }

@@ -1,0 +1,187 @@
+package luafsm
+
+// This file formats values as one line of Lua, for print, traces and previews. The text may change, so it must
+// not appear in a replicated result.
+
+import (
+	"slices"
+	"strconv"
+	"unicode/utf8"
+
+	"github.com/syncsh/syncsh/internal/lua/lualib"
+	"github.com/syncsh/syncsh/luafsm/state"
+	lua "github.com/yuin/gopher-lua"
+)
+
+const (
+	// printDepthMax limits the nesting that is shown, and with it the search for cycles.
+	printDepthMax = 16
+	// shortStringBytes is how much of a string is shown even if there is no room left.
+	shortStringBytes = 40
+)
+
+// printLimits say how much of a value to show.
+type printLimits struct {
+	// room is the length of the text, in bytes. Escapes, the last entry and the marks for what
+	// is left out may exceed it, by an amount that does not grow with the value.
+	room    int
+	depth   int  // levels of tables
+	entries int  // of each table; 0 means as many as there is room for
+	terse   bool // every string is cut to shortStringBytes
+	fair    bool // an entry gets only a third of the remaining room, so that it hides no others
+	lengths bool // a string that is cut is followed by its length
+}
+
+// A valuePrinter runs no metamethod and only peeks at tables, so it is not charged, and a node that prints
+// stays equal to one that doesn't.
+type valuePrinter struct {
+	view   *state.Version
+	limits printLimits
+	text   []byte
+	outer  []*state.Table
+}
+
+// formatValue formats a value as the prompt spells it.
+func formatValue(view *state.Version, v lua.LValue, limits printLimits) string {
+	p := valuePrinter{view: view, limits: limits}
+	p.value(v, limits.room)
+	return string(p.text)
+}
+
+// formatSelector formats a key as it follows a table's name.
+func formatSelector(k lua.LValue, room int) string {
+	if isBareKey(k) {
+		return "." + k.String()
+	}
+	if _, isTable := state.TableOf(k); isTable {
+		return "[{...}]"
+	}
+	return "[" + formatValue(nil, k, printLimits{room: room}) + "]"
+}
+
+// formatPath formats the path to a value of an object. A nil key stands for any key.
+func formatPath(object string, keys []lua.LValue, room int) string {
+	text := object
+	for _, k := range keys {
+		switch {
+		case len(text) >= room:
+			return text + "..."
+		case k == lua.LNil:
+			text += "[*]"
+		default:
+			text += formatSelector(k, room-len(text))
+		}
+	}
+	return text
+}
+
+// isBareKey reports whether a key is a short name that needs no brackets.
+func isBareKey(k lua.LValue) bool {
+	name, ok := k.(lua.LString)
+	return ok && state.IsName(string(name)) && !lualib.IsKeyword(string(name))
+}
+
+func (p *valuePrinter) write(s string) { p.text = append(p.text, s...) }
+
+func (p *valuePrinter) value(v lua.LValue, room int) {
+	if t, isTable := state.TableOf(v); isTable {
+		p.table(t, room)
+		return
+	}
+	switch v := v.(type) {
+	case lua.LNumber:
+		p.write(lualib.NumberLiteral(float64(v)))
+	case lua.LString:
+		p.string(string(v), room)
+	case lua.LBool:
+		p.write(v.String())
+	default:
+		p.write(typeName(v))
+	}
+}
+
+func (p *valuePrinter) string(s string, room int) {
+	if p.limits.terse || room < shortStringBytes {
+		room = shortStringBytes
+	}
+	if len(s) <= room {
+		p.write(lualib.PrintableLiteral(s))
+		return
+	}
+	p.write(lualib.PrintableLiteral(s[:characterStart(s, room)]) + "...")
+	if p.limits.lengths {
+		p.write(" (" + strconv.Itoa(len(s)) + " bytes)")
+	}
+}
+
+func (p *valuePrinter) table(t *state.Table, room int) {
+	if slices.Contains(p.outer, t) {
+		p.write("{...}")
+		return
+	}
+	end := len(p.text) + room
+	p.outer = append(p.outer, t)
+	p.write("{")
+	shown := 0
+	position := 1 // of the next item of the sequence
+	count := t.Peek(p.view, func(k, v lua.LValue) bool {
+		if shown > 0 {
+			p.write(", ")
+		}
+		enough := p.limits.entries > 0 && shown == p.limits.entries
+		if enough || len(p.text) >= end || len(p.outer) > p.limits.depth {
+			return false
+		}
+		if k == lua.LNumber(position) {
+			position++
+		} else {
+			p.key(k, p.share(end))
+		}
+		p.value(v, p.share(end))
+		shown++
+		return true
+	})
+	if shown < count {
+		p.write("... " + strconv.Itoa(count) + " in all")
+	}
+	p.write("}")
+	p.outer = p.outer[:len(p.outer)-1]
+}
+
+// share returns the room for a key or a value, in a table whose text should end at the given length.
+func (p *valuePrinter) share(end int) int {
+	if p.limits.fair {
+		return (end - len(p.text)) / 3
+	}
+	return end - len(p.text)
+}
+
+// key writes the start of an entry, as a table constructor has it.
+func (p *valuePrinter) key(k lua.LValue, room int) {
+	if isBareKey(k) {
+		p.write(k.String())
+	} else {
+		p.write("[")
+		p.value(k, room)
+		p.write("]")
+	}
+	p.write(" = ")
+}
+
+// shortened cuts a long text between two characters, and marks the cut.
+func shortened(s string, most int) string {
+	if len(s) <= most {
+		return s
+	}
+	return s[:characterStart(s, most)] + "..."
+}
+
+// characterStart returns the offset of the UTF-8 character that includes s[i], or i if there is none.
+func characterStart(s string, i int) int {
+	for start := i; start >= 0 && start > i-utf8.UTFMax; start-- {
+		if utf8.RuneStart(s[start]) {
+			return start
+		}
+	}
+	return i
+}
