@@ -41,6 +41,7 @@ func (t *lineTracer) stepCollapsed(c *tracedCall, f *frame, in *tracedInstructio
 	}
 	if results := t.operandList(f, in, 0, end); len(results) > 0 {
 		c.collapsed.text += " returns " + t.list(results)
+		t.resultShown(c)
 	}
 }
 
