@@ -57,8 +57,7 @@ func TestSameSourceFailsNoWaitingDeploy(t *testing.T) {
 		r := newRigV1(t)
 		r.mustApply(command.AppendUpgrade(nil, version))
 		r.mustApply(deployIndexed("shop"))
-		waiting := command.AppendReplace(nil, slices.Concat(indexedScript("shop", byCity), indexedScript("mall")),
-			append(indexedScript("shop"), command.Script{Name: "mall.lua"}))
+		waiting := command.AppendReplace(nil, indexedScript("shop"), slices.Concat(indexedScript("shop", byCity), indexedScript("mall")))
 		r.mustRefuse(waiting, command.Building)
 		r.buildFor(deployIndexed("shop", byCity))
 		r.mustApply(deployIndexed("shop", byCity))

@@ -12,17 +12,18 @@ const printedTablesMax = 64 << 10
 // basePrint implements print. It charges for what tostring returns, even where it shows a table's content.
 func basePrint(L *lua.LState) int {
 	x := execOf(L)
+	isRead := x.print != nil && (x.muted == nil || !x.muted())
 	var text []byte
 	for i := 1; i <= L.GetTop(); i++ {
 		if i > 1 {
 			text = append(text, '\t')
 		}
 		t, isTable := state.TableOf(L.Get(i))
-		showsContent := isTable && x.print != nil && x.metamethod(t, "__tostring") == lua.LNil
+		showsContent := isRead && isTable && x.metamethod(t, "__tostring") == lua.LNil
 		s := x.toString(L.Get(i))
 		x.must(x.Steps(len(s)/bytesPerStep + 1))
 		room := printBytesMax - len(text)
-		if room <= 0 {
+		if room <= 0 || !isRead {
 			continue
 		}
 		if showsContent {
@@ -30,7 +31,7 @@ func basePrint(L *lua.LState) int {
 		}
 		text = append(text, s[:min(len(s), room)]...)
 	}
-	if x.print != nil {
+	if isRead {
 		x.print(x.object, string(text))
 	}
 	return 0

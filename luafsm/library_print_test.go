@@ -60,3 +60,23 @@ function L.query:rows() print(data.rows) end`)
 		}
 	}
 }
+
+// A muted print formats nothing, at the same charge. Previews still show it.
+func TestMutedPrint(t *testing.T) {
+	muted, printed := true, 0
+	r := &rig{t: t, m: NewCurrent(Options{Print: func(_, _ string) { printed++ }, Muted: func() bool { return muted }})}
+	r.mustDeploy("t.lua", `local T = object "t" function T.query:show() print({1}) end`)
+	show := command.AppendExec(nil, `t:show()`, args())
+	_, quiet := r.applyCharged(show)
+	if printed > 0 || r.m.prog.x.printedTables > 0 {
+		t.Errorf("%d lines were printed, and %d bytes formatted", printed, r.m.prog.x.printedTables)
+	}
+	v := r.m.Publish()
+	defer v.Release()
+	q := &Querier{Muted: r.m.opts.Muted}
+	r.expect("a preview", fmt.Sprint(explanationOf(t, q.Query(v, command.AppendExplain(nil, "t", "show", args()), nil)).Prints), "[{1}]")
+	muted = false
+	if _, loud := r.applyCharged(show); loud != quiet || printed != 1 {
+		t.Errorf("%d lines were printed for %v, want 1 for %v", printed, loud, quiet)
+	}
+}

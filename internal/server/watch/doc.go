@@ -96,6 +96,7 @@ type Config struct {
 	Memory, QueryMemory Memory
 	// Print receives the output of print in live queries.
 	Print func(object, text string)
+	Muted func() bool // see luafsm.Options.Muted
 	Log   *slog.Logger
 	// Done is closed when the node stops.
 	Done <-chan struct{}
