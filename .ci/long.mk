@@ -8,8 +8,10 @@
 release-check: ## all of this group
 	@$(STEPS) 'thorough, sim, model, mutants, storage, chaos, outages, random-outages, helpers-long, memory-long, upgrade-all, distcheck-all'
 
-memory-long: ## make memory with a tenfold overload in its slow phases too
+memory-long: ## make memory with a tenfold overload in its slow phases too, and a sample of large calls: SAMPLE=100 SEED=1 ROWS=regexp
+	@$(call positive,SAMPLE SEED)
 	@$(MAKE) --no-print-directory memory TEST_TIER=release
+	$(SWEEP) "$${ROWS:-.}" -sweep.sample $${SAMPLE:-100} -sweep.seed $${SEED:-1}
 
 upgrade-all: ## make upgrade with every release
 	@$(MAKE) --no-print-directory upgrade TEST_TIER=release UPGRADE_FROM='$(ALL_RELEASES)'

@@ -242,3 +242,13 @@ func TestPutBack(t *testing.T) {
 		}
 	})
 }
+
+// No cluster could read a plan with more objects, so the client names the limit.
+func TestLoadNamesTheLimitOnObjects(t *testing.T) {
+	objects := make([]command.LoadObject, command.ObjectsMax+1)
+	must(newLoad(command.LoadPlan{Objects: objects[1:]}, nil))
+	_, err := newLoad(command.LoadPlan{Objects: objects}, nil)
+	if want := "bad_argument: 100001 objects match, and one load takes at most 100000; load them in parts, with narrower patterns"; fmt.Sprint(err) != want {
+		t.Errorf("got %v, want %s", err, want)
+	}
+}
