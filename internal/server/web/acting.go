@@ -82,13 +82,26 @@ func (o *options) checkActing(w http.ResponseWriter, r *http.Request) error {
 	if o.acting != "" || expected != "" {
 		w.Header().Set(actingHeader, url.PathEscape(o.acting))
 	}
-	if name, err := url.PathUnescape(strings.Trim(expected, `"`)); expected != "" && (err != nil || name != o.acting) {
+	if expectsOther(r, o.acting) {
+		name, _ := parseExpected(expected) // a malformed one is shown as empty
 		return errOtherUser(name, o.acting)
 	}
 	if o.proxied && !visitorRoutes.has(r) {
 		return errNotForVisitors
 	}
 	return nil
+}
+
+// expectsOther reports whether a request is meant for another user than the one that it acts for.
+func expectsOther(r *http.Request, acting string) bool {
+	expected := r.Header.Get(expectedHeader)
+	name, err := parseExpected(expected)
+	return expected != "" && (err != nil || name != acting)
+}
+
+// parseExpected parses the value of expectedHeader.
+func parseExpected(value string) (name string, err error) {
+	return url.PathUnescape(strings.Trim(value, `"`))
 }
 
 func errOtherUser(meant, acting string) error {

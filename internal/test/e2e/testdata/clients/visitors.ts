@@ -28,6 +28,17 @@ globalThis.fetch = async (url, init) => {
   return intercept(String(url)) ?? realFetch(url, { ...init, headers: { ...init?.headers, ...proxy } });
 };
 
+{ // A client without the option token learns the anonymous caller's name, and its later queries expect that.
+  const notes = new Notes(new Cluster(GATEWAY, timeout));
+  const greeting = await notes.greeting();
+  assert.equal(await notes.greeting(), greeting);
+  const live = await notes.live.greeting();
+  assert.equal(live.value, greeting);
+  live.close();
+  assert.equal(await outcome(notes.mine()), "login:false");
+  assert.equal(await outcome(notes.add("a stranger's")), "login:false");
+}
+
 { // A call is for whoever is logged in when it begins, even if that changes before it is sent.
   let user: string | undefined = "änn";
   const notes = new Notes(new Cluster(GATEWAY, { timeout, token: async () => user && sign(user) }));
