@@ -6,10 +6,12 @@ import (
 	"net/http/httptest"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/server/node"
 	"github.com/syncsh/syncsh/internal/test/cluster"
 	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/internal/test/memnet"
@@ -17,7 +19,8 @@ import (
 
 const reportScript = `local R = object "report"
 function R.query:quick() return 1 end
-function R.query:endless() while true do end end`
+function R.query:endless() while true do end end
+function R.query:held() for i = 1, 10000 do end print("held") end`
 
 // frontEnds are the servers that a client may send its queries to. Each uses the first node.
 var frontEnds = map[string]func(*testing.T, *cluster.Cluster) http.HandlerFunc{
@@ -61,7 +64,50 @@ func TestSlowQueryOutlastsTheTimeout(t *testing.T) {
 			if got := w.Result().Header.Get("X-Accel-Buffering"); got != "no" {
 				t.Errorf("X-Accel-Buffering is %q, want no", got)
 			}
+			if got := w.Result().Header.Get("Cache-Control"); got != "no-store, no-transform" {
+				t.Errorf("Cache-Control is %q, want no-store, no-transform", got)
+			}
 		})
+	}
+}
+
+// The keepalives are tabs only while a batch is queued behind a crowd, and there are other nodes.
+// It keeps its place in any case. The query "held" occupies the queue for 3.5 s, beyond the timeout.
+func TestKeepalivesShowTheQueue(t *testing.T) {
+	for name, start := range frontEnds {
+		for _, size := range []struct {
+			name   string
+			nodes  int
+			queued string
+		}{{"alone", 1, "   "}, {"with others", 3, "\t\t\t"}} {
+			memnet.Run(t, name+" "+size.name, func(t *testing.T) {
+				c := cluster.Start(t, size.nodes, func(_ int, cfg *node.Config) {
+					cfg.Print = func(string, string) { time.Sleep(3500 * time.Millisecond) }
+				})
+				c.AwaitHealthy()
+				cluster.Deploy(t, c.Dial(client.Config{}), "report.lua", reportScript)
+				serve := start(t, c)
+				var requests sync.WaitGroup
+				post := func(method, want string) {
+					requests.Go(func() {
+						w, _ := postQueries(t, serve, `["report","`+method+`"]`)
+						if !regexp.MustCompile(`^` + want + `{"values"`).MatchString(w.Body.String()) {
+							t.Errorf("%s: got %q, want a result after the keepalives %q", method, w.Body, want)
+						}
+					})
+					time.Sleep(time.Millisecond)
+				}
+				post("quick", "") // loads the description
+				requests.Wait()
+
+				post("held", "   ") // it has started, so the later crowd doesn't matter
+				for range crowdedCalls {
+					post("quick", `\s+`)
+				}
+				post("quick", size.queued)
+				requests.Wait()
+			})
+		}
 	}
 }
 
