@@ -13,8 +13,8 @@ import (
 // simulates them, whereas TestAppServers runs the real servers.
 func TestPythonInAHostileProcess(t *testing.T) { runPythonChecks(t, "hosted.py") }
 
-// A signal handler can raise anywhere, even in a finally clause. That must cost no later call, and
-// leave no lease that is renewed forever.
+// A signal handler can raise anywhere in the client, even in a finally clause, or close it there.
+// The client must keep the promise in sdk/python/README.md.
 func TestPythonInterruptedAtEveryPoint(t *testing.T) { runPythonChecks(t, "interrupted.py") }
 
 // runPythonChecks runs a program against one node. It prints a line for each check, and then "done".

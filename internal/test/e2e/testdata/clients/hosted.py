@@ -5,6 +5,7 @@ It prints the outcome of each check, then "done". Arguments select checks. Nothi
 
 import asyncio
 import contextlib
+import functools
 import multiprocessing
 import os
 import pathlib
@@ -196,6 +197,52 @@ def check_a_lock_is_released_if_hold_is_interrupted(cluster):
     finally:
         syncsh._spawn = spawn
     assert Lock(cluster).is_acquired("interrupted")[0] is None
+
+
+def check_a_wait_for_an_event_notices_a_signal_to_another_thread(cluster: Cluster) -> None:
+    def is_waiting() -> bool:
+        return sys._current_frames()[threading.main_thread().ident].f_code is syncsh._Reading.wait.__code__
+
+    def signal_itself() -> None:
+        eventually(is_waiting)
+        time.sleep(0.2)
+        signal.pthread_kill(threading.get_ident(), signal.SIGUSR1)
+
+    signal.signal(signal.SIGUSR1, signal.default_int_handler)
+    events = cluster.events("quiet")
+    with contextlib.suppress(KeyboardInterrupt):
+        threading.Thread(target=signal_itself).start()
+        raise AssertionError(next(events))
+
+
+def check_a_descendant_with_the_same_pid_is_another_process(cluster: Cluster) -> None:
+    """A daemon's workers may get the pid of the process that started it. Here, os.getpid pretends that they have."""
+    pid = os.getpid()
+    cluster.call("counter", "set", 0)
+    mirror = cluster.mirror("kv", "data", "reused", max_staleness=None)
+
+    def work(count: int) -> None:
+        os.getpid = lambda: pid
+        assert cluster.call("counter", "inc") == count
+        cluster.submit("kv", "set", "reused", count).result()
+        assert mirror.value == count
+        held.__exit__(None)
+
+    def daemon() -> None:
+        for count in 1, 2:
+            assert succeeds(in_child(functools.partial(work, count)))
+
+    with Lock(cluster).hold("ancestor's", ttl=600) as held:
+        assert succeeds(in_child(daemon))
+        assert Lock(cluster).is_acquired(held.name)
+    assert cluster.call("counter", "inc") == 3
+
+
+def check_a_fork_hook_without_a_fork_changes_nothing(cluster: Cluster) -> None:
+    """uWSGI calls its hook in that way."""
+    with Lock(cluster).hold("unforked", ttl=600) as held:
+        syncsh._announce_fork()
+    assert not Lock(cluster).is_acquired(held.name)
 
 
 def check_a_child_finishes_its_submitted_calls(cluster):
