@@ -18,6 +18,7 @@ jobs:
         steps:
           - test
           - check
+          - runtimes
           # The steps of make integration:
           - suite
           - alerts
