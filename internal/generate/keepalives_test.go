@@ -37,7 +37,7 @@ func TestQueuedQueries(t *testing.T) {
 	busy := func(w http.ResponseWriter, r *http.Request, _ <-chan struct{}) { keepAlive(w, r, "\t", nil) }
 	slow := func(w http.ResponseWriter, r *http.Request, placeLeft <-chan struct{}) {
 		keepAlive(w, r, " ", placeLeft)
-		running, cancel := context.WithTimeout(r.Context(), 10*time.Second) // over half of the time that is left
+		running, cancel := context.WithTimeout(r.Context(), 9*time.Second) // over half of the time that is left
 		defer cancel()
 		keepAlive(w, r, " ", running.Done())
 		io.WriteString(w, moved)

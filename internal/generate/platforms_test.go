@@ -46,8 +46,8 @@ func TestTypeScriptUnderNext(t *testing.T) {
 					c.executeBatch(w, r, func(string) bool { return true })
 				}
 			})
-			// Node.js loads its own fetch at the first use, and reads the time as it does.
-			program := `await globalThis.fetch("data:,");` + nextStandIn + c.program
+			// tsHead has made Node.js load its own fetch, which reads the time.
+			program := nextStandIn + c.program
 			if out := runClient(t, dir, "node", program, "SYNCSH_CONNECT="+connect, "NEXT_RUNTIME="+c.runtime); out != c.want {
 				t.Errorf("it prints\n%s\nwant\n%s", out, c.want)
 			}

@@ -836,7 +836,11 @@ console.log(...[new Error(), { ...e }, null].map((other) => other instanceof Syn
 }
 
 const (
-	tsHead = "import { Cluster } from \"./syncsh.js\";\nconst cluster = new Cluster(undefined, 20_000);\n"
+	// Node.js loads its fetch at the first use. On a busy host, that would use up a short timeout.
+	tsHead = `import { Cluster } from "./syncsh.js";
+await globalThis.fetch("data:,");
+const cluster = new Cluster(undefined, 20_000);
+`
 	tsFoot = "\nprocess.exit();\n"
 	pyHead = `import os, pickle, time
 from concurrent.futures import Future, ThreadPoolExecutor
