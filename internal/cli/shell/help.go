@@ -35,7 +35,7 @@ const hostHelp = `  exit([code])  http.get(url)  http.post(url, body)
   .help                                 list the dot-commands
 `
 
-// Help prints the documentation of an object, method or built-in function, or an
+// Help prints the documentation of an object, method, declared type or built-in function, or an
 // introduction if name is empty.
 func (s *Session) Help(ctx context.Context, name string) error {
 	return s.do(ctx, func(t *task) error { return s.help(t.thread, name) })
@@ -54,9 +54,13 @@ func (s *Session) help(l *lua.LState, name string) error {
 	}
 	text, err := s.helpFor(s.Description(), name, s.conf.Pretty.Columns())
 	if err != nil {
-		return err
+		text = typeHelp(s.Description(), name, s.conf.Pretty.Columns())
+		if text == "" {
+			return err
+		}
 	}
 	s.writeLine(text)
+	s.printTables(name)
 	return s.printIndexes(l, name)
 }
 

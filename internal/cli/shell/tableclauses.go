@@ -1,6 +1,7 @@
 package shell
 
 import (
+	"slices"
 	"strconv"
 
 	lua "github.com/yuin/gopher-lua"
@@ -14,6 +15,9 @@ var (
 	errAfterCount  = &clierr.UsageError{Text: `count gives one number, so it must be the last clause; for groups, write 'count by FIELD'`}
 	errTableLimit  = &clierr.UsageError{Text: `limit requires a whole number from 1 to 1000000000`}
 )
+
+// sqlOnly lists the clauses for which .table points to SQL.
+var sqlOnly = []string{"sum", "avg", "min", "max", "group", "join", "distinct"}
 
 // limitMax is the largest limit of a search. Twice as much still fits an int.
 const limitMax = 1_000_000_000
@@ -60,6 +64,8 @@ func (c *clauses) add(clause codeText) error {
 	word := clause.tokens[0].Text
 	operand := clause.textFrom(1)
 	switch {
+	case slices.Contains(sqlOnly, word):
+		return clierr.Usagef(".table has no '%s'; use SQL, as in 'select status, sum(total) from shop.orders group by 1;'", word)
 	case c.counts && c.groupBy == "":
 		return errAfterCount
 	case c.limit > 0, word == "where" && c.counts, word == "count" && c.order != nil:
