@@ -33,7 +33,9 @@ func newEval() *cobra.Command {
 		}
 		s := f.session(c)
 		defer s.Close()
-		return repl.RunInput(ctx, repl.NewConsole(s, c, name, nil), in)
+		console := repl.NewConsole(s, c, name, nil)
+		console.SQL = promptSQL
+		return repl.RunInput(ctx, console, in)
 	})
 	f.policy = addIgnoreFlag(cmd)
 	return cmd

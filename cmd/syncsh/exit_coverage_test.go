@@ -67,6 +67,7 @@ var exitCodesByCommand = map[string]string{
 	"syncsh scripts show":   "0 1 2 json",
 	"syncsh settings":       "0 1 2 3 4 5 130 json",
 	"syncsh snapshot":       "0 2 3 4 5 130 json",
+	"syncsh sql":            "0 1 2 3 4 5 130 json",
 	"syncsh status":         "0 1 2 3 4 5 130 143 json",
 	"syncsh test":           "0 1 2 130 json",
 	"syncsh timers":         "0 1 2 3 4 5 130 json",

@@ -35,7 +35,7 @@ With --json, each expression or call prints one line of JSON.`,
 		}
 		defer c.Close()
 		return repl.Run(cmd.Context(), repl.Config{
-			Node: c, User: f.conf.User, As: f.acting, Timeout: f.timeout, Mode: f.mode(), JSON: f.json, Extra: pastCommands(data, 0),
+			Node: c, User: f.conf.User, As: f.acting, Timeout: f.timeout, Mode: f.mode(), JSON: f.json, SQL: promptSQL, Extra: pastCommands(data, 0),
 		})
 	}
 	return cmd

@@ -14,8 +14,14 @@ import (
 const completeMax = 200
 
 // complete returns the possible endings of the word before the cursor, and the word itself.
-func (c *Console) complete(before string) (out [][]rune, word string) {
-	word, candidates := c.candidates(before)
+// A query may name its tables in the text after the cursor.
+func (c *Console) complete(before, after string) (out [][]rune, word string) {
+	var candidates []string
+	if c.inSQL(before + after) {
+		word, candidates = c.sqlCandidates(before, after)
+	} else {
+		word, candidates = c.candidates(before)
+	}
 	slices.Sort(candidates)
 	for _, cand := range slices.Compact(candidates) {
 		if strings.HasPrefix(cand, word) && cand != word && len(out) < completeMax {
@@ -54,7 +60,7 @@ func (c *Console) dotCandidates(text string) (word string, out []string) {
 	switch d, _ := dotNamed(c.dots, name); d.Args {
 	case "on|off":
 		return arg, []string{"on", "off"}
-	case "[OBJECT]|new", "OBJECT":
+	case "[OBJECT]|new", "[OBJECT]", "OBJECT":
 		return arg, c.Session.Description().ObjectNames()
 	case "NODE", "[NODE]":
 		ctx, cancel := context.WithTimeout(context.Background(), shell.CompleteTimeout)

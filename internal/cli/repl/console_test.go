@@ -62,7 +62,7 @@ func TestCompletion(t *testing.T) {
 		{"counter:inc(", ""},
 	} {
 		var got []string
-		suffixes, _ := c.complete(tc.in)
+		suffixes, _ := c.complete(tc.in, "")
 		for _, s := range suffixes {
 			got = append(got, string(s))
 		}

@@ -32,6 +32,7 @@ type Config struct {
 	JSON    bool
 	Banner  string // printed first on a terminal
 	Extra   []DotCommand
+	SQL     SQL
 	Files   []string // script files given at startup
 	Prints  *prints  // output of in-process nodes; nil if there are none
 	// Reload lists the files and directories to watch. Their scripts are redeployed when
@@ -60,6 +61,7 @@ func Run(ctx context.Context, conf Config) error {
 	}
 	s := shell.New(shell.Config{Cluster: conf.Node, User: conf.User, Timeout: conf.Timeout, Mode: conf.Mode, JSON: conf.JSON, Out: tty.Stdout, Err: tty.Stderr})
 	c := NewConsole(s, conf.Node, "stdin", conf.Extra)
+	c.SQL = conf.SQL
 	return Interruptible(ctx, func(ctx context.Context) error {
 		defer s.Close() // it waits for cleanups, which a pair of signals must not cut short
 		if err := dotAs(ctx, c, conf.As); err != nil {
@@ -126,6 +128,7 @@ func runTerminal(ctx context.Context, conf Config) error {
 		_ = Interruptible(ctx, func(context.Context) error { s.Close(); return nil })
 	}()
 	t.console = NewConsole(s, conf.Node, "input", conf.Extra)
+	t.console.SQL = conf.SQL
 	if err := dotAs(ctx, t.console, conf.As); err != nil {
 		return err
 	}
@@ -197,7 +200,7 @@ func (t *terminal) Do(line []rune, pos int) ([][]rune, int) {
 	if t.console == nil {
 		return nil, 0
 	}
-	rest, word := t.console.complete(t.cells.text(line[:pos]))
+	rest, word := t.console.complete(t.cells.text(line[:pos]), t.cells.text(line[pos:]))
 	if strings.ContainsFunc(word, func(r rune) bool { return r > '~' }) {
 		return rest, 0 // a length of 0 stops readline from displaying the word's placeholder runes
 	}
