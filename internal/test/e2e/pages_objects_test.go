@@ -29,6 +29,12 @@ func TestREPLPage(t *testing.T) {
 	runWithOneNode(t, "docs/REPL.md", 5)
 }
 
+// TestSQLPage runs a join, writes a report, and queries all tenants and the past.
+func TestSQLPage(t *testing.T) {
+	t.Parallel()
+	runWithOneNode(t, "docs/SQL.md", 10)
+}
+
 // TestDataPage pages through an indexed table, and exports it.
 func TestDataPage(t *testing.T) {
 	t.Parallel()
