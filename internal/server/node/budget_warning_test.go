@@ -65,3 +65,29 @@ func TestOnlyLastingLimitsCauseAWarning(t *testing.T) {
 		expect("the start of an observer with less memory", 1)
 	})
 }
+
+// A call_bytes above the advised maximum can kill a node even if the sum of its limits fits.
+func TestHighCallBytesCausesAWarning(t *testing.T) {
+	effort.Long(t)
+	memnet.Test(t, func(t *testing.T) {
+		const memory = 240 << 20
+		c := cluster.Start(t, 1, func(_ int, cfg *node.Config) {
+			cfg.Data = t.TempDir()
+			cfg.Memory = memory
+		})
+		admin := c.Dial(client.Config{})
+		for callBytes, want := range map[float64]bool{memory / 16: false, memory/16 + 1: true} {
+			if err := admin.SetSetting(t.Context(), "call_bytes", callBytes); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(6 * time.Second)
+			status, err := admin.NodeStatus(t.Context())
+			if err != nil {
+				t.Fatal(err)
+			}
+			if status.Overcommitted != want {
+				t.Errorf("with %.0f bytes, the node is overcommitted: %t", callBytes, status.Overcommitted)
+			}
+		}
+	})
+}
