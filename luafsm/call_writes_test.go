@@ -86,6 +86,7 @@ func TestWriteLimitCoversEveryTransaction(t *testing.T) {
 	r := newFullRig(t, MachineVersion, 128)
 	r.expectPart("events", show(r.call("data", "send", 150)), textWriteLimit)
 	r.expectPart("new tables", r.exec(`local t = {} for i = 1, 30000 do t[i] = {} end data.rows = t`), textWriteLimit)
+	r.expectPart("tables as keys", r.exec(`local t = {} for i = 1, 20000 do t[i] = {[t] = true} end`), textWriteLimit)
 	r.expectPart("init", show(r.deploy("new.lua", `local N = object "new" function N:init() data:count(1e6) end`)), textWriteLimit)
 	r.call("data", "later", 1e6)
 	r.tick()
@@ -181,13 +182,35 @@ func TestWritesAllocateWhatTheyAreCharged(t *testing.T) {
 func TestCopyStopsAtCallBytes(t *testing.T) {
 	r := newRig(t)
 	r.set("call_bytes", 1<<20)
+	r.execWithin(8<<20, `local one, all = {}, {} for i = 1, 1000 do one[-i], all[i] = true, one end copy(all)`, errCallBytes.text)
+}
+
+// Reading an id is not charged any memory, so it must not copy a long one.
+func TestLongIDsAreNotCopied(t *testing.T) {
+	r := newIndexedRig(t, byCity)
+	r.mustExec(`shop.rows = {[("x"):rep(16000)] = {city = "c"}}`)
+	r.execWithin(4<<20, `for i = 1, 1000 do for id in table.with_index(shop, "city"):range() do end end return "read"`, "read")
+}
+
+// The commit lists each value that can't be stored, but only within the limit.
+func TestInvalidValuesStopAtTheWriteLimit(t *testing.T) {
+	effort.Long(t)
+	r := newFullRig(t, MachineVersion, 128)
+	for range 2 {
+		r.mustExec(`for i = 1, 70000 do table.insert(data.rows, true) end`)
+	}
+	r.execWithin(18<<20, `table.insert(data.rows, 1, print) for i = 1, 140000 do data.rows[i] = print end`, textWriteLimit)
+}
+
+// execWithin runs a chunk, which may allocate the given bytes.
+func (r *rig) execWithin(bytes uint64, source, want string) {
+	r.t.Helper()
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	got := r.exec(`local one, all = {}, {} for i = 1, 1000 do one[-i], all[i] = true, one end copy(all)`)
+	r.expectPart("the result", r.exec(source), want)
 	runtime.ReadMemStats(&after)
-	r.expectPart("the result", got, errCallBytes.text)
-	if allocated := after.TotalAlloc - before.TotalAlloc; allocated > 8<<20 {
-		t.Errorf("the call allocated %d MiB", allocated>>20)
+	if allocated := after.TotalAlloc - before.TotalAlloc; allocated > bytes {
+		r.t.Errorf("the chunk allocated %d bytes, want at most %d", allocated, bytes)
 	}
 }
 

@@ -110,9 +110,10 @@ function T.replicated:id(n)
   self.todo["page" .. n] = {url = long .. n}
   for id in table.with_index(self, "by_url"):range() do self.todo[id], self.done[id] = nil, true end
 end
+function T.replicated:long_id(n) self:id(("i"):rep(100) .. n) end
 function T.replicated:timer(n) after(0, "fail", n) end
 function T.replicated:fail(n) error(n .. long) end`
-	for _, method := range []string{"id", "timer"} {
+	for _, method := range []string{"id", "long_id", "timer"} {
 		r := newRig(t)
 		r.mustDeploy("t.lua", script)
 		start := liveHeapBytes()

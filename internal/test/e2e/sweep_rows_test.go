@@ -77,6 +77,7 @@ var sweepOperations = map[string]string{
 	"shift":   `table.remove(rows, 1) ` + countTo,
 	"strings": holdStrings + eachRecord(`UPDATE`) + `f()`,
 	"tables":  `local t for i = 1, bytes / 200 do t = {t} end ` + eachRecord(`rows[k] = nil`) + `t[1] = nil`,
+	"keys":    `local t = {} ` + eachRecord(`t[left] = {[t] = true}`),
 	"events":  `local s = ("x"):rep(65000) for i = 1, math.min(n / 300, 1000) do emit("part", s) end`,
 	"timers":  `for i = 1, n do after(1e6, "run", 1) end`,
 }
