@@ -13,7 +13,7 @@ import (
 //   - If that has another source for one of its scripts, it is overtaken, and fails. It must never overwrite a hotfix.
 //   - If that only indexes the same objects, it loses its build, and begins again once the later one has ended.
 //   - Nobody would repeat a node's startup files. So if they are overtaken they wait too, and are given up only if the
-//     later deploy takes effect.
+//     later deploy takes effect. Otherwise the newest of them begin again first.
 
 // inEffect stands for the stage of a deploy that has taken effect.
 const inEffect stageID = 0
@@ -67,7 +67,11 @@ func (m *Machine) isBehind(s *stage) bool {
 		return false
 	}
 	return slices.ContainsFunc(m.stages(), func(other *stage) bool {
-		return !other.overtaken && (other.id == s.behind || other.contradicts(s))
+		if other.overtaken {
+			mayBeginAgain := other.offered > 0 && other.behind != inEffect
+			return mayBeginAgain && s.offered > 0 && s.offered < other.offered && other.contradicts(s)
+		}
+		return other.id == s.behind || other.contradicts(s)
 	})
 }
 
@@ -82,13 +86,28 @@ func (s *stage) contradicts(other *stage) bool {
 	return false
 }
 
-// errBehind asks such a stage's client to repeat its deploy. Clients wait for as long as its text changes.
+// noteOffered marks a stage as that of startup files. No transaction may be open.
+func (m *Machine) noteOffered(id stageID) {
+	if s := m.stage(id); s != nil && s.offered == 0 && !m.limits.has(quirkNoTurns) {
+		s.offered = int64(m.current.index)
+		inBatches(m, []*stage{s}, m.putStage)
+	}
+}
+
+// errBehind asks a displaced stage's client to repeat its deploy. Clients wait for as long as the text changes, so it
+// counts the steps of the builds, and then the time until an abandoned one is discarded.
 func (m *Machine) errBehind() error {
-	var steps int64
+	var steps, expires int64
 	for _, s := range m.stages() {
 		steps += s.steps
+		if !m.isBehind(s) {
+			expires = max(expires, s.expires)
+		}
 	}
-	return errBuilding(fmt.Sprintf("behind another deploy, step %d", steps))
+	if m.Building() {
+		return errBuilding(fmt.Sprintf("behind another deploy, step %d", steps))
+	}
+	return errBuilding(fmt.Sprintf("behind another deploy, for up to %d s", max(expires-m.clock, 0)/1000))
 }
 
 // checkTurn returns an error if a deploy's stage has failed, or must still wait.

@@ -78,3 +78,33 @@ func TestOvertakenDeployNeverFailsTheHotfix(t *testing.T) {
 	r.finishBuilds()
 	r.mustApply(hotfix)
 }
+
+// After a deploy has failed, the newer of two startup files wins, even if the older one is repeated first.
+func TestNewerStartupFileBeginsAgainFirst(t *testing.T) {
+	r, failing := newIndexedRig(t), deployIndexed("shop", byEmail)
+	r.mustExec(`shop.rows[300].email = "e1"`)
+	older := command.AppendStartup(nil, "a", indexedScript("shop", byCity))
+	newer := command.AppendStartup(nil, "b", indexedScript("shop", byCity, " "))
+	r.mustRefuse(older, command.Building)
+	r.mustRefuse(newer, command.Building)
+	r.buildFor(failing)
+	r.failsForGood(failing, "duplicate")
+	r.mustRefuse(older, "behind another deploy")
+	r.buildFor(newer)
+	r.expectPart("the newer file", r.cmd(newer), "updated shop.lua")
+	r.expectPart("the older file", r.cmd(older), "skipped shop.lua")
+}
+
+// A client gives up if its error stops changing, so that counts down behind an abandoned deploy.
+func TestDeployOutlastsAnAbandonedOne(t *testing.T) {
+	r, waiting := newIndexedRig(t), deployIndexed("shop", byCity)
+	r.mustRefuse(waiting, command.Building)
+	r.buildFor(command.AppendDeploy(nil, 0, 0, slices.Concat(indexedScript("shop", byCity), indexedScript("mall"))))
+	for _, left := range []string{"up to 59 s", "up to 29 s"} {
+		r.clock++
+		r.mustRefuse(waiting, left)
+		r.idle(stageIdleMs / 2)
+	}
+	r.buildFor(waiting)
+	r.mustApply(waiting)
+}
