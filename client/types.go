@@ -372,6 +372,8 @@ type Alarm = wire.Alarm
 //		Packed bool
 //		// Indexes are the largest indexes, in descending order of size. Bytes includes them, but Objects does not.
 //		Indexes []IndexUsage
+//		// WriteLimit is the memory that a call may now hold for its changes, or 0 if there is no limit.
+//		WriteLimit int64
 //	}
 //
 //	type ObjectUsage struct {

@@ -114,7 +114,7 @@ func (s *sweep) run() {
 // accepted matches the errors with which the row may end.
 func (s *sweep) accepted() *regexp.Regexp {
 	switch {
-	case s.String() == "wide/unpacked/large/wipe/undo" && *sweepMiB >= 256: // release 0.13 completes it
+	case s.String() == "wide/unpacked/large/wipe/undo" && *sweepMiB >= 256: // about the largest that release 0.13 completes
 		return regexp.MustCompile(`^$`)
 	case s.operation == "halt":
 		return regexp.MustCompile(`xxx`)
