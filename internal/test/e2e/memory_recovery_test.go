@@ -7,6 +7,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/syncsh/syncsh/internal/test/nodetest"
 )
 
 // TestNodesThatDieAtEachStart follows that section of docs/TROUBLESHOOTING.md on three voters. A call_bytes far above
@@ -54,8 +56,10 @@ func TestNodesThatDieAtEachStart(t *testing.T) {
 
 	writer.Process.Kill()
 	writer.Wait()
-	for _, p := range c.nodes {
+	for i, p := range c.nodes {
 		p.Kill()
+		// A new log, so that only a crash from now on fails the test.
+		c.nodes[i] = &process{Process: nodetest.Process{Name: p.Name, Binary: p.Binary, Args: p.Args}, addr: p.addr, data: p.data}
 	}
 	for _, p := range c.nodes {
 		restart(p, large)
