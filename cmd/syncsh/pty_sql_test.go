@@ -32,6 +32,9 @@ func TestTerminalSQL(t *testing.T) {
 	p.awaitText("kv.data\n")
 	p.awaitText("... ")
 	p.enterLine("", "1830\n")
+	complete(`select * from "@kv".`, `"@kv".data`)
+	p.enterLine(";", ".page shows more")
+	p.enterLine("with", "put .sql on a line before")
 	p.enterLine("update kv.data set weight = 1;", "SQL can only select")
 	p.exitREPL(cmd)
 }

@@ -77,6 +77,57 @@ func TestQueriesAtThePrompt(t *testing.T) {
 	}
 }
 
+func TestSelectAllIsNoProduct(t *testing.T) {
+	f := newFixture(t, "club", club)
+	const product = "function from() return {bans = setmetatable({}, {__mul = function() return 7 end})} end\n"
+	for input, want := range map[string]string{
+		`select * from "@club".bans;`:           "m (1 row)",
+		`select*FROM "club".bans`:               "m (1 row)",
+		"select * from \"club\".bans\nwhere 0;": "(0 rows)",
+		"select * from\nclub.bans;":             "m (1 row)",
+		"from = 1\nselect * from club.bans;":    "m (1 row)",
+		product + `select * from "club".bans;`:  "7",
+		"select, from = 2, 3\nselect * from":    "6",
+	} {
+		if got := f.piped(input); !strings.HasSuffix(got, want) {
+			t.Errorf("%q: got %q, want it to end with %q", input, got, want)
+		}
+	}
+}
+
+func TestQueryThatFailsAsLuaGetsAHint(t *testing.T) {
+	f := newFixture(t, "club", club)
+	const hint = "put .sql on a line before"
+	for _, query := range []string{
+		"select\n count(*)\nfrom club.bans;",
+		"select\n -- both\n mail,\n _key\nfrom club.bans;",
+		"select\n *\nfrom club.bans;",
+		"with\n t as (select 1) select * from t;",
+		"Select\n1;",
+		"select \"mail\"\nfrom club.bans;",
+	} {
+		if got := f.piped(query); !strings.Contains(got, hint) {
+			t.Errorf("%q: got %q, want the hint", query, got)
+		}
+		if got := f.piped(".sql\n" + query); !strings.HasSuffix(got, "(1 row)") {
+			t.Errorf("%q after .sql: got %q, want a row", query, got)
+		}
+	}
+	for _, input := range []string{"select(0)", "with = nope", "with = {}\nwith 'x'", "select\nx = 1\nnope", "select nope;"} {
+		if got := f.piped(input); !strings.Contains(got, "! ") || strings.Contains(got, hint) {
+			t.Errorf("%q: got %q, want an error without the hint", input, got)
+		}
+	}
+}
+
+func TestFoldingAndFloor(t *testing.T) {
+	f := newFixture(t, "club", club)
+	got := f.piped(".json on\n.sql select lower('ÄB') a, 'Ä' like 'ä' b, 'b' || floor(7/2) c, 'b' || cast(floor(7/2) as integer) d")
+	if want := `[{"a":"Äb","b":0,"c":"b3.0","d":"b3"}]`; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
 func TestSchemaSaysWhatItLeavesOut(t *testing.T) {
 	f := newFixture(t, "shop", "self.rows = {}", "map", "for i = 1, 150 do self['k' .. i] = {} end")
 	for i := range listedInstancesMax + 1 {
