@@ -1,0 +1,29 @@
+package e2e
+
+import (
+	"strings"
+	"testing"
+)
+
+// A table that doesn't fit in memory is refused, and each way out that the error names works.
+func TestSQLWithLittleMemory(t *testing.T) {
+	c := newCluster(t, 1)
+	c.startAll()
+	c.awaitHealthy(1)
+	limited := limitedBinary(t, 128)
+	expect := func(want string, args ...string) {
+		t.Helper()
+		cmd := c.command(append([]string{"sql", "-c", c.connect()}, args...)...)
+		cmd.Path = limited
+		if out, err := cmd.CombinedOutput(); !strings.Contains(string(out), want) {
+			t.Errorf("%q: got %.200q and %v, want %q in it", args, out, err, want)
+		}
+	}
+	const query = "with recursive r(i) as (select 1 union all select i + 1 from r limit 60000) select i, -i, hex(zeroblob(50)) from r"
+	expect("the result is too large to show", query)
+	expect("(1000 rows)", query+" limit 1000")
+	expect("\n60000,-60000,", query, "--format", "csv")
+	expect("the result is too large to show", "select zeroblob(5e6)")
+	expect("shorten its values with substr", "select zeroblob(25e6)")
+	expect("(1 row)", "select substr(zeroblob(25e6), 1, 10)")
+}
