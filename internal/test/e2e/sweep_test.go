@@ -116,6 +116,8 @@ func (s *sweep) accepted() *regexp.Regexp {
 	switch {
 	case s.String() == "wide/unpacked/large/wipe/undo" && *sweepMiB >= 256: // about the largest that release 0.13 completes
 		return regexp.MustCompile(`^$`)
+	case s.way == "trace":
+		return regexp.MustCompile(`budget|overloaded|timeout`)
 	case s.operation == "halt":
 		return regexp.MustCompile(`xxx`)
 	case s.hasInstances() && s.way != "steps":
@@ -123,7 +125,7 @@ func (s *sweep) accepted() *regexp.Regexp {
 	case s.hasInstances():
 		return regexp.MustCompile(`quota`)
 	}
-	return regexp.MustCompile(`quota|limit.* reached|intended|memory for this dry run|no room for this trace|does not fit in one transaction`)
+	return regexp.MustCompile(`quota|limit.* reached|intended|memory for this dry run|does not fit in one transaction`)
 }
 
 var scalingLimit = regexp.MustCompile(`limit.* reached|takes at most|too many timers`)
@@ -264,7 +266,8 @@ func (s *sweep) attempt(n int) (err error) {
 	case "dry":
 		_, err = s.cl.ExecLuaDryRun(s.ctx, call)
 	case "trace":
-		out, _ := s.command("eval", ".trace "+call).CombinedOutput()
+		// A trace that lacks query memory is retried until its timeout.
+		out, _ := s.command("eval", "--timeout", "20s", ".trace "+call).CombinedOutput()
 		if failure := regexp.MustCompile(`(budget|overloaded|syncsh): .*`).Find(out); failure != nil {
 			err = errors.New(string(failure))
 		}
