@@ -168,6 +168,7 @@ func TestStalledDiskEndsLeadership(t *testing.T) {
 		leader := nodes[0]
 		leader.disk.delay.Store(int64(stall))
 		nodes[1].inc(t) // the followers are a quorum
+		leader.awaitSync(t)
 		leader.disk.delay.Store(0)
 		var reads sync.WaitGroup
 		defer reads.Wait()
