@@ -23,7 +23,7 @@ func TestSQLWithLittleMemory(t *testing.T) {
 	expect("the result is too large to show", query)
 	expect("(1000 rows)", query+" limit 1000")
 	expect("\n60000,-60000,", query, "--format", "csv")
-	expect("the result is too large to show", "select zeroblob(5e6)")
+	expect("shorten its values with substr", "select zeroblob(2e6)", "--format", "jsonl")
 	expect("shorten its values with substr", "select zeroblob(25e6)")
 	expect("(1 row)", "select substr(zeroblob(25e6), 1, 10)")
 }
