@@ -144,10 +144,10 @@ console.log(await quick, await cluster.call("o", "hung_up", []))`,
 		"python3": `import asyncio
 async def main():
     patient = Cluster(timeout=3600)
-    patient._sender("query").hold_until(gate := Future())
+    send = gather(patient, "query")
     quick, endless = [asyncio.create_task(patient.aquery("o", method)) for method in ("quick", "endless")]
     await asyncio.sleep(0)
-    gate.set_result(None)
+    send()
     result = await quick
     endless.cancel()
     print(result, await cluster.acall("o", "hung_up"))
@@ -197,10 +197,10 @@ console.log(await slow, await cluster.call("o", "hung_up", []))`,
 		"python3": `import asyncio
 async def main():
     patient = Cluster(timeout=3600)
-    patient._sender("query").hold_until(gate := Future())
+    send = gather(patient, "query")
     slow, endless = [asyncio.create_task(patient.aquery("o", method)) for method in ("slow", "endless")]
     await asyncio.sleep(0)
-    gate.set_result(None)
+    send()
     await asyncio.sleep(1)
     endless.cancel()
     await cluster.acall("o", "finish")

@@ -423,9 +423,9 @@ print(str([c.result() for c in calls] == list(range(1, 3001))).lower())`,
 const slow = cluster.query("o", "slow", []);
 console.log(await cluster.query("o", "quick", []), await cluster.query("o", "last", []), await slow)`,
 		py: `
-cluster._sender("query").hold_until(gate := Future())
+send = gather(cluster, "query")
 slow, quick = cluster._submit_query("o", "slow"), cluster._submit_query("o", "quick")
-gate.set_result(None)
+send()
 print(quick.result(), cluster.query("o", "last"), slow.result())`,
 		serve: func(c *mockNodes, _ int, w http.ResponseWriter, r *http.Request) {
 			if body, _ := io.ReadAll(r.Body); strings.Contains(string(body), "last") {
@@ -546,9 +546,9 @@ print(*m.value, sep=",")`,
 const users = [cluster.actingAs("ann"), cluster, cluster.actingAs(" é%")];
 console.log(...(await Promise.all(users.map((user) => user.call("o", "m", [])))))`,
 		py: `
-cluster._sender("write").hold_until(gate := Future())
+send = gather(cluster, "write")
 futures = [user.submit("o", "m") for user in (cluster.acting_as("ann"), cluster, cluster.acting_as(" é%"))]
-gate.set_result(None)
+send()
 print(*(future.result() for future in futures))`,
 		serve: func(c *mockNodes, _ int, w http.ResponseWriter, r *http.Request) {
 			for lines := json.NewDecoder(r.Body); lines.More(); {
@@ -566,9 +566,9 @@ const users = [cluster.actingAs("ann"), cluster.actingAs("ann"), cluster, cluste
 console.log(...(await Promise.all(users.map((user, i) => user.call("o" + i, "m", [])))))`,
 		py: `
 users = [cluster.acting_as("ann"), cluster.acting_as("ann"), cluster, cluster.acting_as(" é%"), cluster.acting_as("ann")]
-cluster._sender("write").hold_until(gate := Future())
+send = gather(cluster, "write")
 futures = [user.submit(f"o{i}", "m") for i, user in enumerate(users)]
-gate.set_result(None)
+send()
 print(*(future.result() for future in futures))`,
 		serve: func(c *mockNodes, _ int, w http.ResponseWriter, r *http.Request) {
 			if r.URL.Query().Has("as") {
@@ -706,9 +706,9 @@ const [early, late] = [3000, 60_000].map((timeout) => lone.call("o", "m", [], 1,
 console.log(await early, await late)`,
 		py: `
 lone = Cluster(cluster.nodes[0])
-lone._sender("write").hold_until(gate := Future())
+send = gather(lone, "write")
 calls = [lone._sender("write").submit(lone._new_call(["o", "m"], 1, timeout)) for timeout in (3, 60)]
-gate.set_result(None)
+send()
 print(*(call.result() for call in calls))`,
 		serve: func(_ *mockNodes, _ int, w http.ResponseWriter, r *http.Request) {
 			if timeout, _ := time.ParseDuration(r.URL.Query().Get("timeout")); timeout >= 3*time.Second {
@@ -846,10 +846,18 @@ const cluster = new Cluster(undefined, 20_000);
 from concurrent.futures import Future, ThreadPoolExecutor
 from syncsh import Cluster, SyncshError
 cluster, pool = Cluster(timeout=20), ThreadPoolExecutor()
+def gather(client, kind):  # returns a function that sends the calls since then in one batch
+    sender = client._sender(kind)
+    sender.hold_until(gate := Future())
+    def send():
+        while sender._dispatcher._inbox:  # it would send those that it has seen so far
+            time.sleep(0.001)
+        gate.set_result(None)
+    return send
 def together(*calls, object="o"):  # in one batch
-    cluster._sender("write").hold_until(gate := Future())
+    send = gather(cluster, "write")
     futures = [cluster.submit(object, "m", *args) for args in calls]
-    gate.set_result(None)
+    send()
     return futures
 `
 	pyFoot = "\nos.sys.stdout.flush()\nos._exit(0)\n"
