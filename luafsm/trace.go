@@ -9,11 +9,11 @@ import (
 
 // A lineTracer is the observer for traces and profiles. This file follows calls, lines and loops. The others:
 //
-//   - lines_run.go starts a trace, and keeps it within a node's time and memory
-//   - lines_costs.go attributes the charges to lines
-//   - lines_values.go and lines_writes.go describe what instructions do, and lines_text.go formats values
-//   - lines_builtin.go reduces a call of a built-in object to one row
-//   - lines_rows.go keeps the result short
+//   - trace_run.go starts a trace, and keeps it within a node's time and memory
+//   - trace_costs.go attributes the charges to lines
+//   - trace_values.go and trace_writes.go describe what instructions do, and trace_text.go formats values
+//   - trace_builtin.go reduces a call of a built-in object to one row
+//   - trace_rows.go keeps the result short
 type lineTracer struct {
 	command.TraceOptions
 	lineCosts
