@@ -125,6 +125,9 @@ func jobIsLost(s *workerStaff) {
 }
 
 func jobIsCancelled(s *workerStaff) {
+	s.await("the warning about the lost job, which follows its end", func(w *staffWorker) bool {
+		return w.way == "lua" || strings.Contains(w.output(), "delivered again")
+	})
 	s.forgetOutput()
 	s.lua("q:add('lose', {key = 'export-7', delay = 0.1})")
 	s.awaitOutput("\nkey export-7\n")
