@@ -1,6 +1,7 @@
 package luafsm
 
 import (
+	"github.com/syncsh/syncsh/luafsm/internal/printer"
 	"github.com/syncsh/syncsh/luafsm/state"
 	lua "github.com/yuin/gopher-lua"
 )
@@ -42,10 +43,10 @@ func (x *exec) tableText(t *state.Table, room int) string {
 	if x.printedTables >= printedTablesMax {
 		return "{...}"
 	}
-	text := formatValue(x.view, t, printLimits{room: room, depth: printDepthMax})
+	text := printer.Value(x.view, t, printer.Limits{Room: room, Depth: printer.DepthMax})
 	x.printedTables += len(text)
 	if len(text) > room {
-		return shortened(text, max(room-len("..."), 0))
+		return printer.Shortened(text, max(room-len("..."), 0))
 	}
 	return text
 }

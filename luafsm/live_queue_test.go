@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/syncsh/syncsh/internal/test/effort"
+	"github.com/syncsh/syncsh/luafsm/internal/runqueue"
 )
 
 // runsUntil runs live queries until each of the clients has the given number of results, and
@@ -25,7 +26,7 @@ func runsUntil(t *testing.T, l *Live, results int, clients ...*liveClient) int {
 // is new or runs again, and even if it is as expensive as theirs, or is one of theirs.
 func TestUsersOfLiveQueriesTakeTurns(t *testing.T) {
 	effort.Long(t)
-	const searches, turnRuns = 200, turnSteps/cheapStepsMax + 1
+	const searches, turnRuns = 200, runqueue.TurnSteps/runqueue.CheapStepsMax + 1
 	for name, query := range map[string]struct {
 		method string
 		args   []byte
@@ -68,7 +69,7 @@ func TestTurnOfLiveQueriesIsMeasuredInInstructions(t *testing.T) {
 	for i := range 30 {
 		page = append(page, subscribe(l, "visitor:ann", "box", "sold", args(i)))
 	}
-	if others := runsUntil(t, l, 1, page...) - len(page); others > turnSteps/cheapStepsMax {
+	if others := runsUntil(t, l, 1, page...) - len(page); others > runqueue.TurnSteps/runqueue.CheapStepsMax {
 		t.Errorf("the page waited for %d searches, want one turn", others)
 	}
 }

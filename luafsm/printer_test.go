@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/luafsm/internal/printer"
 	"github.com/syncsh/syncsh/luafsm/state"
 )
 
@@ -13,7 +14,7 @@ func TestToolsSpellValuesAlike(t *testing.T) {
 	r := newTraceRig(t, "return "+value)
 	r.expect("trace", notesOf(r.traceQuery(t, usualTrace, explainRun)), "returns "+value)
 	r.expect("print", r.printsOf("t.v = " + value + " print(t.v)")[0], value)
-	r.expect("preview", brief(nil, r.m.roots.named("t").table.GetString(nil, "v"), briefDepth), value)
+	r.expect("preview", printer.Brief(nil, r.m.roots.named("t").table.GetString(nil, "v"), printer.BriefDepth), value)
 }
 
 // However a value is built, a trace leaves enough of it out to show the next one.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/test/effort"
+	"github.com/syncsh/syncsh/luafsm/internal/source"
 )
 
 const codeScript = `local T = object 't'
@@ -116,7 +117,7 @@ func TestDeployIsCharged(t *testing.T) {
 		r.mustDeploy(name, source)
 		return r.m.Charged().Steps - before
 	}
-	if n := deploy("a.lua", largeScript(500)); n < 500*24*tokenSteps {
+	if n := deploy("a.lua", largeScript(500)); n < 500*24*source.TokenSteps {
 		t.Errorf("12,000 tokens are charged %d steps", n)
 	}
 	if n := deploy("b.lua", strings.Repeat("--\n", 80_000)); n < 100_000 {
@@ -137,23 +138,5 @@ func TestDeployIsCharged(t *testing.T) {
 		"bad_argument: scripts of 5100500 bytes together, at most 4194304 are allowed")
 	if n := len(r.m.code.scripts); n != 3 {
 		t.Errorf("%d scripts are there", n)
-	}
-}
-
-// A script can have an error at every token, and each error message needs a column number.
-// Source.Column must therefore use an index instead of scanning the tokens on each call, which
-// would take quadratic time. To verify that, the test removes the tokens after the first lookups.
-func TestColumnLookupUsesAnIndex(t *testing.T) {
-	src, f := readSource("t.lua", strings.Repeat("foo() ", 12_000), 1<<20)
-	if f != nil {
-		t.Fatal(f)
-	}
-	if a, b, c := src.Column("foo", 1, 0), src.Column("foo", 1, 11_999), src.Column("foo", 1, 12_000); a != 1 || b != 71_995 || c != 1 {
-		t.Errorf("columns %d, %d, %d", a, b, c)
-	}
-	tokens := src.tokens
-	src.tokens = nil
-	if len(tokens) == 0 || src.Column("foo", 1, 11_999) != 71_995 {
-		t.Error("find looks at all tokens again")
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/lua/luacode"
 	"github.com/syncsh/syncsh/internal/quota"
+	"github.com/syncsh/syncsh/luafsm/internal/source"
 )
 
 // The tables of settings and fixed limits in docs/reference/LIMITS.md agree with the code. "make docs" also
@@ -71,13 +72,13 @@ func fixedLimitRows() (rows []string) {
 		{"bytes of one `print`", printBytesMax},
 		{"bytes of tables that one call prints, after which they show as `{...}`", printedTablesMax},
 		{"bytes of an error message", messageTextMax},
-		{"bytes of a doc comment (the rest is dropped)", docBytesMax},
-		{"nested blocks and brackets", nestingMax},
-		{"operators in one expression", operatorsMax},
-		{"`elseif` in one `if`", elseifsMax},
-		{"nested functions", functionsMax},
-		{"labels and gotos per script", labelsMax},
-		{"tokens per script", tokensMax},
+		{"bytes of a doc comment (the rest is dropped)", source.DocBytesMax},
+		{"nested blocks and brackets", source.NestingMax},
+		{"operators in one expression", source.OperatorsMax},
+		{"`elseif` in one `if`", source.ElseifsMax},
+		{"nested functions", source.FunctionsMax},
+		{"labels and gotos per script", source.LabelsMax},
+		{"tokens per script", source.TokensMax},
 		{"upvalues per function", luacode.UpvaluesMax},
 		{"live locals and temporaries per function", luacode.RegistersMax},
 		{"open upvalues", openUpvaluesMax},

@@ -3,6 +3,8 @@ package luafsm
 import (
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/luacode"
+	"github.com/syncsh/syncsh/luafsm/internal/printer"
+	"github.com/syncsh/syncsh/luafsm/internal/tracerows"
 	"github.com/syncsh/syncsh/luafsm/state"
 	lua "github.com/yuin/gopher-lua"
 )
@@ -13,16 +15,16 @@ import (
 //   - trace_costs.go attributes the charges to lines
 //   - trace_values.go and trace_writes.go describe what instructions do, and trace_text.go formats values
 //   - trace_builtin.go reduces a call of a built-in object to one row
-//   - trace_rows.go keeps the result short
+//   - package tracerows keeps the result short
 type lineTracer struct {
 	command.TraceOptions
 	lineCosts
-	rowList
 	traceBudget
 
 	m       *vm
 	witness state.Witness
 	calls   []tracedCall
+	rows    *tracerows.List
 
 	effect  string     // the running call of emit, after or cancel, which is shown once it has succeeded
 	writes  writeCount // of the running instruction
@@ -37,8 +39,8 @@ type tracedCall struct {
 	depth       int                // the number of Lua callers, including those that a tail call has replaced
 	at          *tracedInstruction // the latest
 	line        int                // the highest since a round began, as a statement may return to its first line
-	loops       []rounds           // those that are running, outermost first
-	callbacks   rounds             // the calls that the latest instruction has made, as table.sort does
+	loops       []tracerows.Rounds // those that are running, outermost first
+	callbacks   tracerows.Rounds   // the calls that the latest instruction has made, as table.sort does
 	inBuiltIn   bool               // the function or one of its callers is built in
 	collapsed   *collapsedCall     // usually nil
 	callValues
@@ -58,7 +60,7 @@ type tracedInstruction struct {
 }
 
 func newLineTracer(o command.TraceOptions) *lineTracer {
-	t := &lineTracer{TraceOptions: o, lineCosts: newLineCosts(), rowList: rowList{rowsMax: o.Rows}}
+	t := &lineTracer{TraceOptions: o, lineCosts: newLineCosts(), rows: tracerows.New(o.Rows)}
 	t.witness = state.Witness{Object: t.objectWith, Before: t.noteWrite}
 	return t
 }
@@ -138,7 +140,7 @@ func (t *lineTracer) enter(f *frame, in *tracedInstruction, builtIn bool) {
 		c.depth = caller.depth + 1
 		c.inBuiltIn = builtIn || caller.inBuiltIn
 		if t.recording() && !t.Unfold {
-			t.nextRound(&caller.callbacks, t.shownDepth(c.depth), "call")
+			t.rows.NextRound(&caller.callbacks, t.shownDepth(c.depth), "call")
 		}
 		if builtIn && !caller.inBuiltIn && !t.Unfold {
 			t.collapse(&c, caller, f, name)
@@ -178,7 +180,7 @@ func (t *lineTracer) step(f *frame, in *tracedInstruction, end int) {
 		t.followLoops(c, in)
 		t.advance(c, in)
 		if in.line > 0 {
-			t.occurs(&in.ran)
+			t.rows.Occurs(&in.ran)
 		}
 		in.ran = true
 		t.noteOperands(c, f, end)
@@ -209,30 +211,30 @@ func (t *lineTracer) advance(c *tracedCall, in *tracedInstruction) {
 func (t *lineTracer) noteBranch(previous, next *tracedInstruction) {
 	if previous.isTest() {
 		if next.pc == previous.pc+2 {
-			t.occurs(&previous.continued)
+			t.rows.Occurs(&previous.continued)
 		} else if next != previous { // they are equal at the start of a call
-			t.occurs(&previous.jumped)
+			t.rows.Occurs(&previous.jumped)
 		}
 	}
 }
 
 // followLoops ends the loops that the next instruction is outside of, and begins its round, if any.
 func (t *lineTracer) followLoops(c *tracedCall, next *tracedInstruction) {
-	c.callbacks = rounds{}
+	c.callbacks = tracerows.Rounds{}
 	n := len(c.loops)
-	for ; n > 0 && (next.pc < c.loops[n-1].loop.First || next.pc > c.loops[n-1].loop.Last); n-- {
+	for ; n > 0 && (next.pc < c.loops[n-1].Loop.First || next.pc > c.loops[n-1].Loop.Last); n-- {
 		if c.at.op == opForLoop || c.at.op == opForIn {
-			t.dropEmptyRound(&c.loops[n-1])
+			t.rows.DropEmptyRound(&c.loops[n-1])
 		}
 	}
 	c.loops = c.loops[:n]
 	if next.loop == nil {
 		return
 	}
-	if n == 0 || c.loops[n-1].loop != next.loop {
-		c.loops = append(c.loops, rounds{loop: next.loop, keepAll: t.Unfold})
+	if n == 0 || c.loops[n-1].Loop != next.loop {
+		c.loops = append(c.loops, tracerows.Rounds{Loop: next.loop, KeepAll: t.Unfold})
 	}
-	t.nextRound(&c.loops[len(c.loops)-1], t.shownDepth(c.depth), "round")
+	t.rows.NextRound(&c.loops[len(c.loops)-1], t.shownDepth(c.depth), "round")
 }
 
 // paused implements observer.
@@ -261,7 +263,7 @@ func (t *lineTracer) noteError(c tracedCall, failed *raised) {
 		}
 		t.leave(c.level - 1)
 	}
-	t.occurs(&c.at.raised)
+	t.rows.Occurs(&c.at.raised)
 	switch {
 	case !t.recording():
 	case failed.fatal == nil:
@@ -286,16 +288,16 @@ func (t *lineTracer) shownDepth(depth int) int {
 func (t *lineTracer) note(c *tracedCall, kind, name, text string) {
 	if t.recording() && (t.shows(c.depth) || kind == command.RowError) {
 		r := t.rowOf(c, kind, text)
-		r.name = name
-		t.add(r)
+		r.Name = name
+		t.rows.Add(r)
 	}
 }
 
-func (t *lineTracer) rowOf(c *tracedCall, kind, text string) traceRow {
+func (t *lineTracer) rowOf(c *tracedCall, kind, text string) tracerows.Row {
 	if kind != command.RowLine { // its text was not built for it
 		t.work += len(text) / itemsPerWork
 	}
-	return traceRow{TraceRow: command.TraceRow{
-		Kind: kind, Depth: uint64(t.shownDepth(c.depth)), Script: c.at.cost.Script, Line: c.at.cost.Line, Text: shortened(text, tracedRowMax),
+	return tracerows.Row{TraceRow: command.TraceRow{
+		Kind: kind, Depth: uint64(t.shownDepth(c.depth)), Script: c.at.cost.Script, Line: c.at.cost.Line, Text: printer.Shortened(text, tracedRowMax),
 	}}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/builtin"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/luafsm/internal/tracerows"
 )
 
 // A collapsedCall is a call from a user's code into a built-in object or module. Those are long, and their line
@@ -52,6 +53,6 @@ func (t *lineTracer) noteCollapsed(c *tracedCall) {
 	case call.writes == 0:
 		t.note(c, command.RowRead, "", call.text)
 	default:
-		t.noteStored(c, call.writes, call.text+", with "+howMany(call.writes, "write"))
+		t.noteStored(c, call.writes, call.text+", with "+tracerows.HowMany(call.writes, "write"))
 	}
 }

@@ -1,6 +1,7 @@
 package luafsm
 
 import (
+	"github.com/syncsh/syncsh/luafsm/internal/printer"
 	"github.com/syncsh/syncsh/luafsm/state"
 	lua "github.com/yuin/gopher-lua"
 )
@@ -14,11 +15,11 @@ const (
 )
 
 func (t *lineTracer) pathText(object string, keys []lua.LValue) string {
-	return formatPath(object, keys, tracedRowMax/2)
+	return printer.Path(object, keys, tracedRowMax/2)
 }
 
 // key formats a key as it follows a table's name.
-func (t *lineTracer) key(k lua.LValue) string { return formatSelector(k, tracedKeyMax) }
+func (t *lineTracer) key(k lua.LValue) string { return printer.Selector(k, tracedKeyMax) }
 
 func (t *lineTracer) list(values []value) string {
 	text := ""
@@ -43,5 +44,5 @@ func (t *lineTracer) text(v lua.LValue, room int) string {
 
 // content formats a value in about as many bytes as there is room for. It calls no metamethod.
 func (t *lineTracer) content(v lua.LValue, room int) string {
-	return formatValue(t.m.view, v, printLimits{room: room, depth: printDepthMax, fair: true, lengths: true})
+	return printer.Value(t.m.view, v, printer.Limits{Room: room, Depth: printer.DepthMax, Fair: true, Lengths: true})
 }

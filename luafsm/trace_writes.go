@@ -2,6 +2,7 @@ package luafsm
 
 import (
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/luafsm/internal/tracerows"
 	"github.com/syncsh/syncsh/luafsm/state"
 	lua "github.com/yuin/gopher-lua"
 )
@@ -31,7 +32,7 @@ func (t *lineTracer) noteWrite(w state.Write) {
 		name = c.targetName + t.key(w.Key)
 	}
 	if object != "" {
-		t.retract(command.RowRead, name) // the write shows the old value
+		t.rows.Retract(command.RowRead, name) // the write shows the old value
 	}
 	switch {
 	case isStored && c.collapsed != nil:
@@ -79,15 +80,15 @@ func (t *lineTracer) noteUnstored(c *tracedCall, name string, w state.Write) {
 func (t *lineTracer) noteStored(c *tracedCall, writes int, text string) {
 	if t.recording() {
 		r := t.rowOf(c, command.RowWrite, text)
-		r.writes = writes
-		t.add(r)
+		r.Writes = writes
+		t.rows.Add(r)
 	}
 }
 
 // noteEffects adds the rows that have waited for the end of an instruction.
 func (t *lineTracer) noteEffects(c *tracedCall) {
 	if n := t.writes.omitted; n > 0 {
-		t.noteStored(c, n, "and "+howMany(n, "more write"))
+		t.noteStored(c, n, "and "+tracerows.HowMany(n, "more write"))
 	}
 	if t.effect != "" {
 		t.noteStored(c, 1, t.effect)

@@ -20,7 +20,7 @@ import (
 
 // A query gets a new handle each time it reads a packed table, so == would say that a table differs from itself. That would
 // happen only in a large state. These packages handle a query's values, and must compare them with state.Same.
-var readerPackages = []string{"luafsm", "internal/lua/luastd"}
+var readerPackages = []string{"luafsm", "luafsm/internal/diff", "luafsm/internal/printer", "internal/lua/luastd"}
 
 const ofWriter = "only a writer tracks indexes, and it has one handle for each table in a transaction"
 
@@ -28,6 +28,7 @@ const ofWriter = "only a writer tracks indexes, and it has one handle for each t
 var mayCompareValues = map[string]string{
 	"deprecated.go Dropped":              "scalars",
 	"deprecated.go Members":              "keys",
+	"diff.go Values":                     "at most one is a table",
 	"index_migration.go postpone":        ofWriter,
 	"index_read.go follow":               ofWriter,
 	"index_read.go followChange":         ofWriter,
@@ -40,20 +41,19 @@ var mayCompareValues = map[string]string{
 	"machine_roots.go reach":             "objects are never packed",
 	"machine_roots.go remove":            "objects are never packed",
 	"machine_roots.go withTable":         "objects are never packed",
-	"offline_compare.go values":          "at most one is a table",
 	"printer.go table":                   "a packed table has no cycle",
 	"program.go value":                   "tables of the script",
 	"read_watch.go below":                "one is never a table",
 	"strings.go stringGsub":              "Index is Lua's",
+	"summary.go appendField":             "keys",
+	"summary.go isNamed":                 "keys",
+	"summary_field.go add":               "keys",
+	"summary_field.go addValue":          "scalars",
 	"tables.go equal":                    "a shortcut, followed by Alias.Is",
 	"tables.go next":                     "ordered keys",
 	"tables.go surplus":                  "ordered keys",
 	"trial_samecode.go sameCode":         "constants",
 	"trial_samecode.go sameHelpers":      "tables of the script",
-	"trial_summary.go appendField":       "keys",
-	"trial_summary.go isNamed":           "keys",
-	"trial_summary_field.go add":         "keys",
-	"trial_summary_field.go addValue":    "scalars",
 	"vm_ops.go compare":                  "follows state.Same",
 	"vm_ops.go is":                       "a fast path",
 	"vm_ops.go iterate":                  "a fast path",

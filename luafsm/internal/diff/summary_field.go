@@ -1,4 +1,4 @@
-package luafsm
+package diff
 
 import (
 	"cmp"
@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/syncsh/syncsh/luafsm/internal/printer"
 	"github.com/syncsh/syncsh/luafsm/state"
 	lua "github.com/yuin/gopher-lua"
 )
@@ -53,7 +54,7 @@ func (f *fieldSummary) addValue(v lua.LValue) {
 		}
 	}
 	text, _ := v.(lua.LString)
-	if _, isTable := state.TableOf(v); isTable || len(text) > briefBytesMax || len(f.values) == summaryValuesMax {
+	if _, isTable := state.TableOf(v); isTable || len(text) > printer.BriefBytesMax || len(f.values) == summaryValuesMax {
 		f.varied = true
 		return
 	}
@@ -66,7 +67,7 @@ func (f *fieldSummary) counts(prototype string) string {
 	if path[0] == lua.LNil {
 		path[0] = lua.LString(prototype)
 	}
-	line := fmt.Sprintf("%s  %d %s", briefPath(path), f.count, f.kind)
+	line := fmt.Sprintf("%s  %d %s", printer.BriefPath(path), f.count, f.kind)
 	if f.varied {
 		return line
 	}
@@ -82,7 +83,7 @@ func (f *fieldSummary) counts(prototype string) string {
 		} else if v.value.Type() == lua.LTNumber {
 			separator = " x "
 		}
-		parts = append(parts, fmt.Sprintf("%d%s%s", v.count, separator, brief(nil, v.value, 0)))
+		parts = append(parts, fmt.Sprintf("%d%s%s", v.count, separator, printer.Brief(nil, v.value, 0)))
 	}
 	return line + ": " + strings.Join(parts, ", ")
 }

@@ -1,9 +1,9 @@
-package luafsm
-
-// This file formats values as one line of Lua, for print, traces and previews. The text may change, so it must
+// Package printer formats values as one line of Lua, for print, traces and previews. The text may change, so it must
 // not appear in a replicated result.
+package printer
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"unicode/utf8"
@@ -14,53 +14,53 @@ import (
 )
 
 const (
-	// printDepthMax limits the nesting that is shown, and with it the search for cycles.
-	printDepthMax = 16
+	// DepthMax limits the nesting that is shown, and with it the search for cycles.
+	DepthMax = 16
 	// shortStringBytes is how much of a string is shown even if there is no room left.
 	shortStringBytes = 40
 )
 
-// printLimits say how much of a value to show.
-type printLimits struct {
-	// room is the length of the text, in bytes. Escapes, the last entry and the marks for what
+// Limits say how much of a value to show.
+type Limits struct {
+	// Room is the length of the text, in bytes. Escapes, the last entry and the marks for what
 	// is left out may exceed it, by an amount that does not grow with the value.
-	room    int
-	depth   int  // levels of tables
-	entries int  // of each table; 0 means as many as there is room for
-	terse   bool // every string is cut to shortStringBytes
-	fair    bool // an entry gets only a third of the remaining room, so that it hides no others
-	lengths bool // a string that is cut is followed by its length
+	Room    int
+	Depth   int  // levels of tables
+	Entries int  // of each table; 0 means as many as there is room for
+	Terse   bool // every string is cut to shortStringBytes
+	Fair    bool // an entry gets only a third of the remaining room, so that it hides no others
+	Lengths bool // a string that is cut is followed by its length
 }
 
 // A valuePrinter runs no metamethod and only peeks at tables, so it is not charged, and a node that prints
 // stays equal to one that doesn't.
 type valuePrinter struct {
 	view   *state.Version
-	limits printLimits
+	limits Limits
 	text   []byte
 	outer  []*state.Table
 }
 
-// formatValue formats a value as the prompt spells it.
-func formatValue(view *state.Version, v lua.LValue, limits printLimits) string {
+// Value formats a value as the prompt spells it.
+func Value(view *state.Version, v lua.LValue, limits Limits) string {
 	p := valuePrinter{view: view, limits: limits}
-	p.value(v, limits.room)
+	p.value(v, limits.Room)
 	return string(p.text)
 }
 
-// formatSelector formats a key as it follows a table's name.
-func formatSelector(k lua.LValue, room int) string {
+// Selector formats a key as it follows a table's name.
+func Selector(k lua.LValue, room int) string {
 	if isBareKey(k) {
 		return "." + k.String()
 	}
 	if _, isTable := state.TableOf(k); isTable {
 		return "[{...}]"
 	}
-	return "[" + formatValue(nil, k, printLimits{room: room}) + "]"
+	return "[" + Value(nil, k, Limits{Room: room}) + "]"
 }
 
-// formatPath formats the path to a value of an object. A nil key stands for any key.
-func formatPath(object string, keys []lua.LValue, room int) string {
+// Path formats the path to a value of an object. A nil key stands for any key.
+func Path(object string, keys []lua.LValue, room int) string {
 	text := object
 	for _, k := range keys {
 		switch {
@@ -69,7 +69,7 @@ func formatPath(object string, keys []lua.LValue, room int) string {
 		case k == lua.LNil:
 			text += "[*]"
 		default:
-			text += formatSelector(k, room-len(text))
+			text += Selector(k, room-len(text))
 		}
 	}
 	return text
@@ -96,12 +96,12 @@ func (p *valuePrinter) value(v lua.LValue, room int) {
 	case lua.LBool:
 		p.write(v.String())
 	default:
-		p.write(typeName(v))
+		p.write(cmp.Or(state.OpaqueKind(v), v.Type().String()))
 	}
 }
 
 func (p *valuePrinter) string(s string, room int) {
-	if p.limits.terse || room < shortStringBytes {
+	if p.limits.Terse || room < shortStringBytes {
 		room = shortStringBytes
 	}
 	if len(s) <= room {
@@ -109,7 +109,7 @@ func (p *valuePrinter) string(s string, room int) {
 		return
 	}
 	p.write(lualib.PrintableLiteral(s[:characterStart(s, room)]) + "...")
-	if p.limits.lengths {
+	if p.limits.Lengths {
 		p.write(" (" + strconv.Itoa(len(s)) + " bytes)")
 	}
 }
@@ -128,8 +128,8 @@ func (p *valuePrinter) table(t *state.Table, room int) {
 		if shown > 0 {
 			p.write(", ")
 		}
-		enough := p.limits.entries > 0 && shown == p.limits.entries
-		if enough || len(p.text) >= end || len(p.outer) > p.limits.depth {
+		enough := p.limits.Entries > 0 && shown == p.limits.Entries
+		if enough || len(p.text) >= end || len(p.outer) > p.limits.Depth {
 			return false
 		}
 		if k == lua.LNumber(position) {
@@ -150,7 +150,7 @@ func (p *valuePrinter) table(t *state.Table, room int) {
 
 // share returns the room for a key or a value, in a table whose text should end at the given length.
 func (p *valuePrinter) share(end int) int {
-	if p.limits.fair {
+	if p.limits.Fair {
 		return (end - len(p.text)) / 3
 	}
 	return end - len(p.text)
@@ -168,8 +168,8 @@ func (p *valuePrinter) key(k lua.LValue, room int) {
 	p.write(" = ")
 }
 
-// shortened cuts a long text between two characters, and marks the cut.
-func shortened(s string, most int) string {
+// Shortened cuts a long text between two characters, and marks the cut.
+func Shortened(s string, most int) string {
 	if len(s) <= most {
 		return s
 	}

@@ -1,58 +1,44 @@
-package luafsm
+package diff
 
 import (
-	"cmp"
 	"fmt"
 	"math"
 	"slices"
 	"strings"
 
+	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/luacode"
+	"github.com/syncsh/syncsh/luafsm/internal/printer"
 	"github.com/syncsh/syncsh/luafsm/state"
 	lua "github.com/yuin/gopher-lua"
 )
 
 // These constants limit the length of a summary, and so its memory.
 const (
-	summaryTablesMax     = 100     // tables listed
+	TablesMax            = 100     // tables listed
 	summaryTableLinesMax = 100     // fields and examples in one table
 	summaryLinesMax      = 1000    // the same in all tables
 	summaryFieldsMax     = 8       // fields that no script names, of an object or of a table's rows
 	summaryRowsMax       = 3       // examples among a table's rows
 	summaryValuesMax     = 8       // distinct values of a field that are counted
-	summaryCountedMax    = 1 << 20 // rows and objects remembered, so that each counts once
-	summarySampleMax     = 1000    // entries visited for each table, once summary.left is used up
+	CountedMax           = 1 << 20 // rows and objects remembered, so that each counts once
+	summarySampleMax     = 1000    // entries visited for each table, once Summary.left is used up
 )
 
-// Summarize describes how the named objects differ between two versions, which may come
-// from different machines. For each object and each table directly in it, it counts the
-// added, changed and removed entries and gives a few examples. Each field of the entries that
-// differs gets a count and an example of its own, and a count of each value if there are few.
-// Instances count under their prototype. The lines are indented.
-func Summarize(before, after *Version, objects []string) []string {
-	return SummarizeRenumbered(before, after, objects, nil)
+// A Side is one of the two states.
+type Side struct {
+	View    *state.Version // nil for a store's current state
+	Scripts []command.Script
+	// Prototype returns the name under which an object counts, and whether the object exists.
+	Prototype func(object string) (string, bool)
 }
 
-// SummarizeRenumbered is like Summarize, but leaves out the numbers that change as ids says.
-func SummarizeRenumbered(before, after *Version, objects []string, ids map[uint64]uint64) []string {
-	s := newSummary(before, after, math.MaxInt)
-	compareObjects(before, after, objects, func(path []lua.LValue, old, now lua.LValue) {
-		if id, ok := old.(lua.LNumber); ok && id >= 1 && isSafeUint(float64(id)) {
-			if renumbered, ok := ids[uint64(id)]; ok && now == lua.LNumber(renumbered) {
-				return
-			}
-		}
-		s.add(path, old, now)
-	})
-	return s.lines()
-}
-
-// A summary counts the differences between two states by prototype, table and field.
-type summary struct {
-	before, after *Version // after.state is nil for a store's current state
+// A Summary counts the differences between two states by prototype, table and field.
+type Summary struct {
+	before, after Side
 	tables        []*tableSummary
 	byName        map[tableName]*tableSummary
-	leftOut       int // differences in tables beyond summaryTablesMax
+	leftOut       int // differences in tables beyond TablesMax
 	lineCount     int
 	counted       int // entries in all tableSummary.counted
 
@@ -64,8 +50,9 @@ type summary struct {
 	words map[lua.LValue]bool // collected on first use
 }
 
-func newSummary(before, after *Version, entriesMax int) *summary {
-	s := &summary{before: before, after: after, byName: map[tableName]*tableSummary{}}
+// NewSummary returns an empty summary, which visits up to entriesMax entries inside added and removed tables.
+func NewSummary(before, after Side, entriesMax int) *Summary {
+	s := &Summary{before: before, after: after, byName: map[tableName]*tableSummary{}}
 	s.left[changeAdded] = entriesMax / 2
 	s.left[changeRemoved] = entriesMax / 2
 	return s
@@ -82,7 +69,7 @@ type tableSummary struct {
 
 	// A dry run reports its writes in any order, so one entry may come up repeatedly.
 	counted   map[countedEntry]struct{}
-	lastOwner *object
+	lastOwner string
 	lastEntry countedEntry
 
 	examples []string // of whole entries
@@ -97,17 +84,17 @@ type tableSummary struct {
 
 // A countedEntry is an entry of one object's table, or with a nil key that table itself.
 type countedEntry struct {
-	owner *object
+	owner string
 	key   lua.LValue
 }
 
-// add records that the value at path differs. If both values are tables, one is a list and the
+// Add records that the value at path differs. If both values are tables, one is a list and the
 // other a map.
-func (s *summary) add(path []lua.LValue, old, now lua.LValue) {
+func (s *Summary) Add(path []lua.LValue, old, now lua.LValue) {
 	oldTable, _ := state.TableOf(old)
 	newTable, _ := state.TableOf(now)
 	if len(path) == 1 { // a whole object: list its fields
-		d := differ{before: s.before.state, after: s.after.state, found: s.add, path: slices.Clone(path), left: math.MaxInt}
+		d := Differ{Before: s.before.View, After: s.after.View, Found: s.Add, Path: slices.Clone(path), Left: math.MaxInt}
 		d.tables(oldTable, newTable)
 		return
 	}
@@ -138,7 +125,7 @@ func (s *summary) add(path []lua.LValue, old, now lua.LValue) {
 }
 
 // addEntry records that a whole entry of t differs, and reports whether it became an example.
-func (s *summary) addEntry(t *tableSummary, path []lua.LValue, old, now lua.LValue) (shown bool) {
+func (s *Summary) addEntry(t *tableSummary, path []lua.LValue, old, now lua.LValue) (shown bool) {
 	kind := kindOfChange(old, now)
 	t.entries[kind]++
 	f := s.field(t, path, old, now)
@@ -158,22 +145,22 @@ func (s *summary) addEntry(t *tableSummary, path []lua.LValue, old, now lua.LVal
 		s.lineCount++
 	}
 	// The table's own line counts the rows that come and go.
-	isRow := kind != changeAltered && (isFilled(s.before.state, old) || isFilled(s.after.state, now))
+	isRow := kind != changeAltered && (isFilled(s.before.View, old) || isFilled(s.after.View, now))
 	f.add(path, old, now, shown || isRow)
 	return shown
 }
 
 // addContents records the values inside a table that is added or removed as a whole. shown says
 // whether that table is an example.
-func (s *summary) addContents(path []lua.LValue, contents *state.Table, kind changeKind, shown bool) {
-	view := s.after.state
+func (s *Summary) addContents(path []lua.LValue, contents *state.Table, kind changeKind, shown bool) {
+	view := s.after.View
 	if kind == changeRemoved {
-		view = s.before.state
+		view = s.before.View
 	}
 	if contents.Count(view) == 0 {
 		return
 	}
-	shown = shown && briefShowsAll(view, contents, briefDepth)
+	shown = shown && printer.BriefShowsAll(view, contents, printer.BriefDepth)
 	t := s.table(path)
 	if t == nil {
 		s.leftOut++
@@ -211,7 +198,7 @@ func isFilled(view *state.Version, v lua.LValue) bool {
 }
 
 // mayVisit counts an entry inside an added or removed table, and reports whether the limits allow it.
-func (s *summary) mayVisit(t *tableSummary, kind changeKind) bool {
+func (s *Summary) mayVisit(t *tableSummary, kind changeKind) bool {
 	switch {
 	case s.left[kind] > 0:
 		s.left[kind]--
@@ -225,11 +212,11 @@ func (s *summary) mayVisit(t *tableSummary, kind changeKind) bool {
 }
 
 // countOnce returns 0 if it remembers an entry, and otherwise 1.
-func (s *summary) countOnce(t *tableSummary, entry countedEntry) int {
+func (s *Summary) countOnce(t *tableSummary, entry countedEntry) int {
 	if _, known := t.counted[entry]; known {
 		return 0
 	}
-	if s.counted < summaryCountedMax {
+	if s.counted < CountedMax {
 		s.counted++
 		t.counted[entry] = struct{}{}
 	}
@@ -238,14 +225,13 @@ func (s *summary) countOnce(t *tableSummary, entry countedEntry) int {
 
 // table returns the counts for the differences below a path, or nil if there is no room for another
 // table. An object's entries that no script names are its rows, and get no table of their own.
-func (s *summary) table(path []lua.LValue) *tableSummary {
-	in := s.after
-	owner := in.roots.named(path[0].String())
-	if owner == nil {
-		in = s.before
-		owner = in.roots.named(path[0].String())
+func (s *Summary) table(path []lua.LValue) *tableSummary {
+	owner := path[0].String()
+	prototype, exists := s.after.Prototype(owner)
+	if !exists {
+		prototype, _ = s.before.Prototype(owner)
 	}
-	name := tableName{prototype: cmp.Or(in.code.prototypes[owner.class], owner.class)}
+	name := tableName{prototype: prototype}
 	depth := 1
 	if len(path) > 1 && s.isNamed(path[1]) {
 		name.key = path[1].String()
@@ -253,7 +239,7 @@ func (s *summary) table(path []lua.LValue) *tableSummary {
 	}
 	t := s.byName[name]
 	if t == nil {
-		if len(s.tables) == summaryTablesMax {
+		if len(s.tables) == TablesMax {
 			return nil
 		}
 		t = &tableSummary{tableName: name, path: slices.Clone(path[:depth]), counted: map[countedEntry]struct{}{}, byKey: map[string]*fieldSummary{}}
@@ -268,7 +254,7 @@ func (s *summary) table(path []lua.LValue) *tableSummary {
 }
 
 // field returns the counts for a difference in t, or nil if there is no room for another field.
-func (s *summary) field(t *tableSummary, path []lua.LValue, old, now lua.LValue) *fieldSummary {
+func (s *Summary) field(t *tableSummary, path []lua.LValue, old, now lua.LValue) *fieldSummary {
 	kind := kindOfChange(old, now)
 	var buf [64]byte
 	key := s.appendField(append(buf[:0], byte(kind)), t, path[len(t.path):])
@@ -288,7 +274,7 @@ func (s *summary) field(t *tableSummary, path []lua.LValue, old, now lua.LValue)
 
 // appendField appends a path inside t, without the keys that are data. Clients may store
 // fields that no script names, so the first few names directly in the entries count as fields too.
-func (s *summary) appendField(b []byte, t *tableSummary, keys []lua.LValue) []byte {
+func (s *Summary) appendField(b []byte, t *tableSummary, keys []lua.LValue) []byte {
 	for i, key := range keys {
 		b = append(b, '.')
 		name, isString := key.(lua.LString)
@@ -307,13 +293,13 @@ func (s *summary) appendField(b []byte, t *tableSummary, keys []lua.LValue) []by
 }
 
 // isNamed reports whether a key is a name that appears in the scripts.
-func (s *summary) isNamed(key lua.LValue) bool {
+func (s *Summary) isNamed(key lua.LValue) bool {
 	if name, ok := key.(lua.LString); !ok || !state.IsName(string(name)) {
 		return false
 	}
 	if s.words == nil {
 		s.words = map[lua.LValue]bool{}
-		for _, script := range slices.Concat(s.before.code.scripts, s.after.code.scripts) {
+		for _, script := range slices.Concat(s.before.Scripts, s.after.Scripts) {
 			for word := range luacode.Words(script.Source) {
 				s.words[lua.LString(word)] = true
 			}
@@ -322,11 +308,15 @@ func (s *summary) isNamed(key lua.LValue) bool {
 	return s.words[key]
 }
 
-func (s *summary) example(path []lua.LValue, old, now lua.LValue) string {
-	return briefPath(path) + "  " + briefChange(s.before.state, s.after.state, old, now)
+func (s *Summary) example(path []lua.LValue, old, now lua.LValue) string {
+	return printer.BriefPath(path) + "  " + printer.BriefChange(s.before.View, s.after.View, old, now)
 }
 
-func (s *summary) lines() (lines []string) {
+// MayCountTwice reports whether more rows have changed than s remembers.
+func (s *Summary) MayCountTwice() bool { return s.counted == CountedMax }
+
+// Lines returns the summary as indented lines.
+func (s *Summary) Lines() (lines []string) {
 	for _, t := range s.tables {
 		details := t.details()
 		if len(details) > 0 { // otherwise an example elsewhere shows the whole table
@@ -350,11 +340,11 @@ func (t *tableSummary) heading() string {
 		}
 	}
 	if t.objects == 1 {
-		return briefPath(t.path) + ": " + strings.Join(counts, ", ")
+		return printer.BriefPath(t.path) + ": " + strings.Join(counts, ", ")
 	}
 	path := slices.Clone(t.path)
 	path[0] = lua.LString(t.prototype)
-	return fmt.Sprintf("%s: %s in %d instances", briefPath(path), strings.Join(counts, ", "), t.objects)
+	return fmt.Sprintf("%s: %s in %d instances", printer.BriefPath(path), strings.Join(counts, ", "), t.objects)
 }
 
 func (t *tableSummary) details() []string {
