@@ -90,7 +90,7 @@ func (s *stage) contradicts(other *stage) bool {
 func (m *Machine) noteOffered(id stageID) {
 	if s := m.stage(id); s != nil && s.offered == 0 && !m.limits.has(quirkNoTurns) {
 		s.offered = int64(m.current.index)
-		inBatches(m, []*stage{s}, m.putStage)
+		inBatches(&m.core, []*stage{s}, m.putStage)
 	}
 }
 

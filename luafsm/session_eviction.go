@@ -41,20 +41,20 @@ func (m *Machine) ActiveSessionsEvicted() uint64 {
 }
 
 // ownerOf returns the owner of a login's sessions, or "" if they are not indexed.
-func (m *Machine) ownerOf(login string) string {
+func (st *sessionTable) ownerOf(login string) string {
 	switch {
 	case len(login) == userKeyBytes:
 		return login
-	case m.limits.has(quirkOwnSessionsEvicted):
+	case st.limits.has(quirkOwnSessionsEvicted):
 		return ""
 	}
 	return noLogin
 }
 
 // own adds a session to its owner's LRU index, or removes it if the last argument is LNil.
-func (m *Machine) own(login, key string, is lua.LValue) {
-	if owner := m.ownerOf(login); owner != "" {
-		must(m.store.Section(sectionOwned).SetString(owner+key, is))
+func (st *sessionTable) own(login, key string, is lua.LValue) {
+	if owner := st.ownerOf(login); owner != "" {
+		must(st.store.Section(sectionOwned).SetString(owner+key, is))
 	}
 }
 
@@ -63,17 +63,17 @@ func rankKey(owner string, count int64) string {
 	return fmt.Sprintf("%s%0*d%s", rankPrefix, timeDigits, serialMax-count, owner)
 }
 
-func (m *Machine) sessionCount(owner string) int64 {
-	return numberOf(m.store.Section(sectionOwners), nil, countPrefix+owner)
+func (st *sessionTable) count(owner string) int64 {
+	return numberOf(st.store.Section(sectionOwners), nil, countPrefix+owner)
 }
 
-// countSessions adds n to the number of a login's sessions.
-func (m *Machine) countSessions(login string, n int64) {
-	if m.limits.has(quirkOwnSessionsEvicted) {
+// addCount adds n to the number of a login's sessions.
+func (st *sessionTable) addCount(login string, n int64) {
+	if st.limits.has(quirkOwnSessionsEvicted) {
 		return
 	}
-	owners, owner := m.store.Section(sectionOwners), m.ownerOf(login)
-	was := m.sessionCount(owner)
+	owners, owner := st.store.Section(sectionOwners), st.ownerOf(login)
+	was := st.count(owner)
 	must(owners.SetString(rankKey(owner, was), lua.LNil))
 	if was+n <= 0 {
 		must(owners.SetString(countPrefix+owner, lua.LNil))
@@ -83,12 +83,12 @@ func (m *Machine) countSessions(login string, n int64) {
 }
 
 // indexOwners completes the indexes in the upgrade that ends quirkOwnSessionsEvicted.
-func (m *Machine) indexOwners() {
-	m.store.Section(sectionSessions).Each(nil, func(k, v lua.LValue) bool {
+func (st *sessionTable) indexOwners() {
+	st.store.Section(sectionSessions).Each(nil, func(k, v lua.LValue) bool {
 		id, isID := k.(lua.LNumber)
 		if t, ok := state.TableOf(v); ok && isID {
-			m.own(loginOf(t), timeKey(int64(sessionNumber(t, atUsed)), int64(id)), lua.LTrue)
-			m.countSessions(loginOf(t), 1)
+			st.own(loginOf(t), timeKey(int64(sessionNumber(t, atUsed)), int64(id)), lua.LTrue)
+			st.addCount(loginOf(t), 1)
 		}
 		return true
 	})
@@ -104,10 +104,10 @@ type indexed struct {
 
 // leastRecent returns the first session, other than inUse, in the LRU index of an owner or, if owner
 // is empty, of all sessions. An invalid key from a malformed dump matches no session.
-func (m *Machine) leastRecent(owner string, inUse uint64) indexed {
-	section := m.store.Section(sectionSessions)
+func (st *sessionTable) leastRecent(owner string, inUse uint64) indexed {
+	section := st.store.Section(sectionSessions)
 	if owner != "" {
-		section = m.store.Section(sectionOwned)
+		section = st.store.Section(sectionOwned)
 	}
 	for after := owner; ; {
 		after = textAfter(section, after)
@@ -130,118 +130,113 @@ func textAfter(t *state.Table, key string) string {
 }
 
 // leastRecentOwn is leastRecent for the running command's login.
-func (m *Machine) leastRecentOwn(inUse uint64) indexed {
-	if owner := m.ownerOf(string(m.current.login)); owner != "" {
-		return m.leastRecent(owner, inUse)
+func (st *sessionTable) leastRecentOwn(inUse uint64) indexed {
+	if owner := st.ownerOf(string(st.current.login)); owner != "" {
+		return st.leastRecent(owner, inUse)
 	}
 	return indexed{}
 }
 
-func (m *Machine) isIdle(s indexed) bool { return m.seconds()-s.used >= sessionIdleSeconds }
+func (st *sessionTable) isIdle(s indexed) bool { return st.seconds()-s.used >= sessionIdleSeconds }
 
-func (m *Machine) sessionTable(id uint64) (*state.Table, bool) {
-	return state.TableOf(m.store.Section(sectionSessions).Get(nil, lua.LNumber(id)))
+func (st *sessionTable) record(id uint64) (*state.Table, bool) {
+	return state.TableOf(st.store.Section(sectionSessions).Get(nil, lua.LNumber(id)))
 }
 
 // fairVictim returns the session to evict, other than inUse: the least recently used one of the
 // owner that has the most. The least recently used of all goes first if it is idle, and its owner has
 // more than an equal share. An owner within its share thus never loses a session to a larger one.
-func (m *Machine) fairVictim(inUse uint64) indexed {
-	oldest, owners := m.leastRecent("", inUse), m.store.Section(sectionOwners)
-	t, ok := m.sessionTable(oldest.id)
+func (st *sessionTable) fairVictim(inUse uint64) indexed {
+	oldest, owners := st.leastRecent("", inUse), st.store.Section(sectionOwners)
+	t, ok := st.record(oldest.id)
 	rank := textAfter(owners, rankPrefix)
 	if !ok || len(rank) < userKeyBytes {
 		return oldest
 	}
-	largest, count := rank[len(rank)-userKeyBytes:], m.sessionCount(m.ownerOf(loginOf(t)))
-	share := m.store.Section(sectionSessions).Count(nil) / owners.Count(nil) // both have two entries for each
-	if count >= m.sessionCount(largest) || (m.isIdle(oldest) && count > int64(share)) {
+	largest, count := rank[len(rank)-userKeyBytes:], st.count(st.ownerOf(loginOf(t)))
+	share := st.store.Section(sectionSessions).Count(nil) / owners.Count(nil) // both have two entries for each
+	if count >= st.count(largest) || (st.isIdle(oldest) && count > int64(share)) {
 		return oldest
 	}
-	if s := m.leastRecent(largest, inUse); s.key != "" {
+	if s := st.leastRecent(largest, inUse); s.key != "" {
 		return s
 	}
 	return oldest
 }
 
 // evict ends a session, within a transaction.
-func (m *Machine) evict(s indexed) {
-	m.dropSession(s.key, s.id)
+func (st *sessionTable) evict(s indexed) {
+	st.drop(s.key, s.id)
 	if s.owner != "" { // unindex it even if the session itself is missing, as in a malformed dump
-		m.own(s.owner, s.key, lua.LNil)
+		st.own(s.owner, s.key, lua.LNil)
 	}
-	if !m.isIdle(s) && !m.limits.has(quirkOwnSessionsEvicted) {
-		m.increment(activeSessionsEvicted)
+	if !st.isIdle(s) && !st.limits.has(quirkOwnSessionsEvicted) {
+		st.increment(activeSessionsEvicted)
 	}
 }
 
-func (m *Machine) increment(counter string) {
-	machine := m.store.Section(sectionMachine)
-	must(machine.SetString(counter, lua.LNumber(numberOf(machine, nil, counter)+1)))
-}
-
-// evictSurplusSessions enforces the setting "sessions" after a session has been opened. It evicts only
+// evictSurplus enforces the setting "sessions" after a session has been opened. It evicts only
 // a few, so that a lowered limit takes effect gradually.
-func (m *Machine) evictSurplusSessions(opened uint64) {
+func (st *sessionTable) evictSurplus(opened uint64) {
 	for range sessionsDropMax {
-		if m.store.Section(sectionSessions).Count(nil)/2 <= m.limits.sessions {
+		if st.store.Section(sectionSessions).Count(nil)/2 <= st.limits.sessions {
 			return
 		}
-		m.evict(m.fairVictim(opened))
+		st.evict(st.fairVictim(opened))
 	}
 }
 
-// evictOwnSessions replaces evictSurplusSessions under quirkOwnSessionsEvicted. It runs before the
+// evictOwn replaces sessionTable.evictSurplus under quirkOwnSessionsEvicted. It runs before the
 // session is opened.
-func (m *Machine) evictOwnSessions() {
+func (st *sessionTable) evictOwn() {
 	for range sessionsDropMax {
-		if m.store.Section(sectionSessions).Count(nil)/2 < m.limits.sessions {
+		if st.store.Section(sectionSessions).Count(nil)/2 < st.limits.sessions {
 			return
 		}
-		s := m.leastRecentOwn(0)
+		s := st.leastRecentOwn(0)
 		if s.key == "" {
-			s = m.leastRecent("", 0)
+			s = st.leastRecent("", 0)
 		}
-		m.dropSession(s.key, s.id)
+		st.drop(s.key, s.id)
 	}
 }
 
-func (m *Machine) sessionsSize() int64 { return m.sizeOf(sectionSessions, sectionOwned, sectionOwners) }
+func (st *sessionTable) size() int64 { return st.sizeOf(sectionSessions, sectionOwned, sectionOwners) }
 
-// trimSessions evicts sessions, other than inUse (0 for none), until their total size is within
+// trim evicts sessions, other than inUse (0 for none), until their total size is within
 // the limit.
-func (m *Machine) trimSessions(inUse uint64) {
-	for !m.limits.has(quirkFixedBounds) && m.sessionsSize() > int64(m.limits.sessionsBytes()) {
-		s := m.victimForSize(inUse)
+func (st *sessionTable) trim(inUse uint64) {
+	for !st.limits.has(quirkFixedBounds) && st.size() > int64(st.limits.sessionsBytes()) {
+		s := st.victimForSize(inUse)
 		if s.key == "" {
 			return
 		}
-		m.begin()
-		m.evict(s)
-		m.increment(sessionsEvicted)
-		m.commit()
+		st.begin()
+		st.evict(s)
+		st.increment(sessionsEvicted)
+		st.commit()
 	}
 }
 
 // victimForSize is like fairVictim, which only counts sessions. So that a few large sessions can't
 // displace many small ones, a large one makes room at the expense of its own login first, if that has
 // a session that was not used in this second.
-func (m *Machine) victimForSize(inUse uint64) indexed {
-	unfair := m.limits.has(quirkOwnSessionsEvicted)
-	own := m.leastRecentOwn(0)
-	hasIdleOther := inUse != 0 && own.key != "" && own.used < m.seconds() && own.id != inUse
-	if hasIdleOther && (unfair || m.isLarge(inUse)) {
+func (st *sessionTable) victimForSize(inUse uint64) indexed {
+	unfair := st.limits.has(quirkOwnSessionsEvicted)
+	own := st.leastRecentOwn(0)
+	hasIdleOther := inUse != 0 && own.key != "" && own.used < st.seconds() && own.id != inUse
+	if hasIdleOther && (unfair || st.isLarge(inUse)) {
 		return own
 	}
 	if unfair {
-		return m.leastRecent("", inUse)
+		return st.leastRecent("", inUse)
 	}
-	return m.fairVictim(inUse)
+	return st.fairVictim(inUse)
 }
 
 // isLarge reports whether a session takes more than twice the average memory.
-func (m *Machine) isLarge(id uint64) bool {
-	t, ok := m.sessionTable(id)
-	sessions := m.store.Section(sectionSessions)
+func (st *sessionTable) isLarge(id uint64) bool {
+	t, ok := st.record(id)
+	sessions := st.store.Section(sectionSessions)
 	return ok && t.Size()*int64(sessions.Count(nil)/2) > 2*sessions.Size()
 }

@@ -104,7 +104,7 @@ func TestIdleSessionsGoFirst(t *testing.T) {
 
 	r.clock += 3601 * 1000
 	r.apply(command.AppendTick(nil))
-	r.expect("bytes after all have expired", fmt.Sprint(r.m.sessionsSize()), "0")
+	r.expect("bytes after all have expired", fmt.Sprint(r.m.sessions.size()), "0")
 }
 
 // With little memory, the table is full before it has as many sessions as the setting allows. The same

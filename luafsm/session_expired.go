@@ -3,6 +3,6 @@ package luafsm
 // HasExpiredSessions reports whether the state still holds sessions that have expired. Each batch
 // removes only a few of them.
 func (m *Machine) HasExpiredSessions() bool {
-	oldest := m.leastRecent("", 0)
-	return oldest.key != "" && m.expired(uint64(oldest.used))
+	oldest := m.sessions.leastRecent("", 0)
+	return oldest.key != "" && m.sessions.expired(uint64(oldest.used))
 }

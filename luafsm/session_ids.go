@@ -19,28 +19,27 @@ const (
 	endedField  = "session_ended"
 )
 
-// reopen handles an Open with a client-chosen id. It reports false if the session must be
-// created. Otherwise it appends the Open's result and reports true.
-func (m *Machine) reopen(b []byte, id, before uint64) ([]byte, bool) {
+// reopen checks an Open with a client-chosen id, and reports whether its session exists already.
+func (st *sessionTable) reopen(id, before uint64) (exists bool, err error) {
 	switch {
 	case id > serialMax:
-		return m.refuse(b, command.CodeBadArgument, "numbers of a session end at %d", uint64(serialMax)), true
-	case m.store.Section(sectionSessions).Get(nil, lua.LNumber(id)) != lua.LNil:
-		return command.AppendOpened(b, m.current.index, id, false), true
-	case m.endedChosen() > lua.LNumber(before):
-		return m.refuse(b, command.CodeSession, "session %016x may have expired already", id), true
+		return false, errSerialRange
+	case st.store.Section(sectionSessions).Get(nil, lua.LNumber(id)) != lua.LNil:
+		return true, nil
+	case st.endedChosen() > lua.LNumber(before):
+		return false, sessionError(command.CodeSession, "session %016x may have expired already", id)
 	}
-	return b, false
+	return false, nil
 }
 
-func (m *Machine) endedChosen() lua.LNumber {
-	index, _ := m.store.Section(sectionMachine).GetString(nil, endedField).(lua.LNumber)
+func (st *sessionTable) endedChosen() lua.LNumber {
+	index, _ := st.store.Section(sectionMachine).GetString(nil, endedField).(lua.LNumber)
 	return index
 }
 
 // noteEnded records the end of a session, if its id was chosen by the client.
-func (m *Machine) noteEnded(session *state.Table) {
-	if opened, _ := session.GetString(nil, openedField).(lua.LNumber); opened > m.endedChosen() {
-		must(m.store.Section(sectionMachine).SetString(endedField, opened))
+func (st *sessionTable) noteEnded(session *state.Table) {
+	if opened, _ := session.GetString(nil, openedField).(lua.LNumber); opened > st.endedChosen() {
+		must(st.store.Section(sectionMachine).SetString(endedField, opened))
 	}
 }

@@ -57,7 +57,7 @@ func TestPredictedRearmMatchesTheStore(t *testing.T) {
 			var predicted batchedChanges
 			m.predictRearm(id, &predicted)
 			usedBefore, discountsBefore := m.used(), discounts()
-			inBatches(m, []int64{id}, m.rearm)
+			inBatches(&m.core, []int64{id}, m.rearm)
 			actual := batchedChanges{growth: m.used() - usedBefore, lostDiscount: discountsBefore - discounts(), setsTimer: true}
 			if predicted != actual {
 				t.Fatalf("version %d, timer %d (%s): predicted %+v, but the store has %+v", version, id, kind, predicted, actual)
