@@ -157,7 +157,7 @@ func TestWritesAllocateWhatTheyAreCharged(t *testing.T) {
 			r.mustExec(loop + "rows[i] = " + c.record + " end")
 
 			var charged int64
-			limit, store := r.m.writeLimit(), r.m.store
+			limit, store := r.m.meter.writeLimit(), r.m.store
 			store.Admit = func() error {
 				charged = max(charged, limit-store.AllowanceLeft())
 				store.Admit = r.m.admit

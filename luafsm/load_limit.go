@@ -37,9 +37,9 @@ func (m *Machine) limitAfterMoving(plan command.LoadPlan, limit int64, exists fu
 }
 
 // writeLimitAtBegin returns at least the write limit that a new load's commit would have. It discards any other load.
-func (m *Machine) writeLimitAtBegin() int64 {
-	if !m.limits.hasWriteLimit() {
+func (me *meter) writeLimitAtBegin() int64 {
+	if !me.limits.hasWriteLimit() {
 		return 0
 	}
-	return m.limits.quota.WriteLimit(m.unpackedSize() - m.unpackedSizeOf(sectionStaged))
+	return me.limits.quota.WriteLimit(me.unpackedSize() - me.unpackedSizeOf(sectionStaged))
 }

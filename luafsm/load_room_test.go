@@ -57,8 +57,8 @@ func TestLoadBesideRoutineFailures(t *testing.T) {
 		v := r.m.Publish()
 		must(v.Dump(&dump))
 		v.Release()
-		if measured, _, err := Measure(&dump, 1); err != nil || measured != r.m.used() {
-			t.Errorf("the dump measures %d bytes, want %d; %v", measured, r.m.used(), err)
+		if measured, _, err := Measure(&dump, 1); err != nil || measured != r.m.meter.used() {
+			t.Errorf("the dump measures %d bytes, want %d; %v", measured, r.m.meter.used(), err)
 		}
 		r.m = restored(t, r.m)
 		r.mustApply(e.commit())
@@ -88,7 +88,7 @@ func TestGrowingLoadKeepsFailedTimers(t *testing.T) {
 
 	r.mustExec("billing.rows = {}")
 	r.failMegabytes("noisy", 4)
-	if total, limit := r.m.used()+r.m.failedSize(), r.m.limits.quota.BorrowingLimit(); total > limit {
+	if total, limit := r.m.meter.used()+r.m.meter.failedSize(), r.m.limits.quota.BorrowingLimit(); total > limit {
 		t.Errorf("data and failed timers take %d bytes, want at most %d", total, limit)
 	}
 }
@@ -106,7 +106,7 @@ func TestLoadReportsEviction(t *testing.T) {
 		}
 		warned := strings.Contains(r.mustApply(e.begin()), "evict up to")
 		r.stage(e)
-		if total := r.m.usedByData() + r.m.stagedGrowth() + r.m.failedSize(); total > r.m.limits.quota.Capacity() {
+		if total := r.m.meter.usedByData() + r.m.meter.stagedGrowth() + r.m.meter.failedSize(); total > r.m.limits.quota.Capacity() {
 			t.Errorf("the state takes %d bytes during the load", total)
 		}
 		r.mustApply(e.commit())

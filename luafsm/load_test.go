@@ -257,8 +257,8 @@ func TestLoadAnnouncesItsSize(t *testing.T) {
 			to.set(settingQuota, float64(quota))
 			to.stage(e) // an abandoned attempt doesn't take the room
 			to.loadAll(e)
-			if to.m.room() > 1000 || len(to.m.TimerIDs()) != timers {
-				t.Errorf("version %d: %d bytes are left, and %d of %d timers arrived", version, to.m.room(), len(to.m.TimerIDs()), timers)
+			if to.m.meter.room() > 1000 || len(to.m.TimerIDs()) != timers {
+				t.Errorf("version %d: %d bytes are left, and %d of %d timers arrived", version, to.m.meter.room(), len(to.m.TimerIDs()), timers)
 			}
 		}
 	}

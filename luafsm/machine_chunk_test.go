@@ -95,7 +95,7 @@ func TestExecLimits(t *testing.T) {
 	if got := r.exec(`for _ = 1, 3e6 do end return "done"`); got != "done" {
 		t.Error(got)
 	}
-	r.set(settingQuota, float64(r.m.used()))
+	r.set(settingQuota, float64(r.m.meter.used()))
 	if got := r.exec(`bank.cents.cy = 1`); !strings.Contains(got, "quota exceeded") {
 		t.Error(got)
 	}

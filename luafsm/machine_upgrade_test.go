@@ -16,10 +16,10 @@ func TestUpgradeDryRun(t *testing.T) {
 	r := newRigV1(t)
 	r.mustDeploy("counter.lua", script(t, "counter.lua"))
 	for from := firstVersion; from < MachineVersion; from++ {
-		digest, used := r.m.Digest(), r.m.used()
+		digest, used := r.m.Digest(), r.m.meter.used()
 		d := r.m.DryRun(command.AppendUpgrade(nil, MachineVersion), r.clock, nil)
 		r.expect(fmt.Sprint("dry run from version ", from), show(decodeResult(t, d)), "")
-		if r.m.Version() != from || r.m.Digest() != digest || r.m.used() != used {
+		if r.m.Version() != from || r.m.Digest() != digest || r.m.meter.used() != used {
 			t.Errorf("a dry run from version %d changed the machine", from)
 		}
 		r.expect("upgrade", r.cmd(command.AppendUpgrade(nil, from+1)), "")

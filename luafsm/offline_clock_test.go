@@ -19,7 +19,7 @@ function J.replicated:expire(due) error("bug") end`)
 	r.clock -= 86_400_500
 	r.m.ResetClock(r.clock, map[string][]string{"jobs.lua": {"due"}})
 	r.resolveAll(command.DiscardTimers)
-	if left := r.m.failedSize(); left != 0 {
+	if left := r.m.meter.failedSize(); left != 0 {
 		t.Errorf("the indexes still have %d bytes", left)
 	}
 }

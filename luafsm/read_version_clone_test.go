@@ -29,7 +29,7 @@ func TestCloneRunsLikeRestoredMachine(t *testing.T) {
 		for i, pair := range pairs {
 			var shared, apart bytes.Buffer
 			must(pair[0].m.Publish().Dump(&shared), pair[1].m.Publish().Dump(&apart))
-			if !bytes.Equal(shared.Bytes(), apart.Bytes()) || pair[0].m.used() != pair[1].m.used() {
+			if !bytes.Equal(shared.Bytes(), apart.Bytes()) || pair[0].m.meter.used() != pair[1].m.meter.used() {
 				t.Errorf("version %d: machine %d differs from the restored one", version, i)
 			}
 		}

@@ -19,7 +19,7 @@ func TestOverdraftCountsFromHeldSize(t *testing.T) {
 	for reserved < jobs && r.call("queue", "reserve_once", fmt.Sprintf("%0256d", reserved)).Code == command.CodeOK {
 		reserved++
 	}
-	if over := -r.m.room(); over < quota.Overdraft/2 || over > quota.Overdraft {
+	if over := -r.m.meter.room(); over < quota.Overdraft/2 || over > quota.Overdraft {
 		t.Errorf("%d reservations exceed the held size by %d bytes; want nearly %d", reserved, over, quota.Overdraft)
 	}
 }

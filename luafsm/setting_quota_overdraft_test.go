@@ -54,7 +54,7 @@ func TestQueuesDrainWithoutRoom(t *testing.T) {
 			}
 			r.set("state_bytes", float64(r.m.Usage().Bytes))
 			r.fireAll()
-			if over := -r.m.room(); over < quota.Overdraft {
+			if over := -r.m.meter.room(); over < quota.Overdraft {
 				r.t.Fatalf("the timers exceed the quota by only %d bytes", over)
 			}
 		},
@@ -77,7 +77,7 @@ func TestQueuesDrainWithoutRoom(t *testing.T) {
 						r.expect("extend", show(r.call(queue, "extend", receipt)), "true")
 						r.expect("ack", show(r.call(queue, "ack", receipt)), "true")
 					}
-					for k := 0; r.m.room() > 100 && !t.Failed(); k++ {
+					for k := 0; r.m.meter.room() > 100 && !t.Failed(); k++ {
 						r.expect("refill", show(r.call("hoard", "put", k*pairs+i, 1)), "")
 					}
 				}
@@ -104,7 +104,7 @@ func TestOverdraftIsBoundedAndOnlyForReservations(t *testing.T) {
 	for reserved < jobs && !overQuota(r.call("queue", "reserve_once", fmt.Sprintf("%032d", reserved))) {
 		reserved++
 	}
-	if over := -r.m.room(); reserved < 200 || over > quota.Overdraft {
+	if over := -r.m.meter.room(); reserved < 200 || over > quota.Overdraft {
 		t.Errorf("%d reservations exceed the quota by %d bytes; want at least 200, within %d bytes", reserved, over, quota.Overdraft)
 	}
 }
@@ -165,7 +165,7 @@ func TestOverdraftReturnsToLoweredQuota(t *testing.T) {
 	for i := range jobs {
 		r.call("queue", "reserve_once", fmt.Sprintf("%032d", i))
 	}
-	if over := -r.m.room(); over <= 0 || over > quota.Overdraft {
+	if over := -r.m.meter.room(); over <= 0 || over > quota.Overdraft {
 		t.Errorf("reservations exceed the quota by %d bytes, want 1 to %d", over, quota.Overdraft)
 	}
 }

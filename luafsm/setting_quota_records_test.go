@@ -66,13 +66,13 @@ func TestUpgradeRecountsTheState(t *testing.T) {
 	} {
 		r, _ := newRigWithPeople(t, 6)
 		r.set(c.setting, c.value)
-		room := r.m.room()
+		room := r.m.meter.room()
 		restarted := *r
 		restarted.m = restored(t, r.m)
 		r.apply(command.AppendUpgrade(nil, 7))
 		restarted.apply(command.AppendUpgrade(nil, 7))
 		const metaBytesMax = 300 // the object's entry in "meta" is a record too
-		if gain := r.m.room() - room; gain < c.gain || gain > c.gain+metaBytesMax {
+		if gain := r.m.meter.room() - room; gain < c.gain || gain > c.gain+metaBytesMax {
 			t.Errorf("%s = %v: the upgrade has made room for %d bytes, want about %d", c.setting, c.value, gain, c.gain)
 		}
 		for _, other := range []*Machine{restarted.m, restored(t, r.m)} {
@@ -191,7 +191,7 @@ func TestExcusedGrowthStaysNearTheDefaultQuota(t *testing.T) {
 		for range rows / 100 {
 			r.expect("add", show(r.call("shelves", "add", 100, 20)), "")
 		}
-		for r.m.room() > discounts && !t.Failed() {
+		for r.m.meter.room() > discounts && !t.Failed() {
 			r.expect("filling the quota", show(r.call("shelves", "all", false, discounts)), "")
 		}
 		r.set(command.HeldQuota, held)

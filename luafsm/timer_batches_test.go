@@ -130,7 +130,7 @@ func crowdRun(r *rig, random *rand.Rand, log *strings.Builder) {
 		fmt.Fprintln(log, show(result), r.m.Digest(), r.m.Charged())
 	}
 	applyNearQuota := func(cmd []byte) {
-		r.set(settingQuota, float64(r.m.used()+random.Int64N(1<<random.IntN(14))))
+		r.set(settingQuota, float64(r.m.meter.used()+random.Int64N(1<<random.IntN(14))))
 		apply(cmd)
 		r.set(settingQuota, 1e7)
 	}

@@ -70,7 +70,7 @@ func TestFailedTimersUseTheFreeQuota(t *testing.T) {
 	r.fail("noisy", 2000)
 	r.expect("pages of a discard", r.resolveAll(command.DiscardTimers), "[1000 1000]")
 	r.expect("at the end", r.timerCounts(), "0 pending, 0 failed, 0 evicted")
-	if left := r.m.failedSize(); left != 0 {
+	if left := r.m.meter.failedSize(); left != 0 {
 		t.Errorf("the indexes still have %d bytes", left)
 	}
 }
@@ -95,10 +95,10 @@ func TestRoutineFailuresEvictTheirOwn(t *testing.T) {
 	r.clock += 60_000
 	r.fail("noisy", 1000)
 	limit := r.m.limits.quota.BorrowingLimit()
-	if total := r.m.used() + r.m.failedSize(); total > limit || total < limit-2000 || r.timerList().Evicted == 0 {
+	if total := r.m.meter.used() + r.m.meter.failedSize(); total > limit || total < limit-2000 || r.timerList().Evicted == 0 {
 		t.Fatalf("%s take %d bytes, expected just under %d", r.timerCounts(), total, limit)
 	}
-	if state := r.m.Memory().Holders[0]; state.Bytes <= r.m.used() {
+	if state := r.m.Memory().Holders[0]; state.Bytes <= r.m.meter.used() {
 		t.Errorf("the memory of the state omits what the timers have borrowed: %+v", state)
 	}
 	r.call("billing", "fix")
@@ -141,7 +141,7 @@ func TestUpgradeKeepsFailedTimers(t *testing.T) {
 		t.Errorf("%s; the oldest is %d, expected 14", r.timerCounts(), list.Timers[0].ID)
 	}
 	r.mustApply(command.AppendDropAll(nil, []string{"billing", "noisy"}))
-	if left := r.m.failedSize(); left != 0 {
+	if left := r.m.meter.failedSize(); left != 0 {
 		t.Errorf("the dropped objects have left %d bytes of failed timers", left)
 	}
 }
@@ -153,7 +153,7 @@ func TestLoadKeepsFailedTimers(t *testing.T) {
 	e := from.extract("noisy")
 	e.plan.Replace = true
 	r := billingRig(t, 8)
-	r.set(settingQuota, float64(r.m.used())+float64(e.plan.Bytes))
+	r.set(settingQuota, float64(r.m.meter.used())+float64(e.plan.Bytes))
 	r.mustRefuse(e.begin(), "some would be evicted")
 	r.set(settingQuota, 4e6)
 	r.loadAll(e)

@@ -21,7 +21,7 @@ func mixedTimersRig(t *testing.T, version int) *rig {
 	r.mustApply(deployCommand(crowdScript(1, false, false, "")))
 	r.fireAll()
 	r.call("crowd", "plan", 3, 0, "grow")
-	r.set(settingQuota, float64(r.m.used()/2))
+	r.set(settingQuota, float64(r.m.meter.used()/2))
 	r.fireAll()
 	return r
 }
@@ -56,9 +56,9 @@ func TestPredictedRearmMatchesTheStore(t *testing.T) {
 			seen[kind] = true
 			var predicted batchedChanges
 			m.predictRearm(id, &predicted)
-			usedBefore, discountsBefore := m.used(), discounts()
+			usedBefore, discountsBefore := m.meter.used(), discounts()
 			inBatches(&m.core, []int64{id}, m.rearm)
-			actual := batchedChanges{growth: m.used() - usedBefore, lostDiscount: discountsBefore - discounts(), setsTimer: true}
+			actual := batchedChanges{growth: m.meter.used() - usedBefore, lostDiscount: discountsBefore - discounts(), setsTimer: true}
 			if predicted != actual {
 				t.Fatalf("version %d, timer %d (%s): predicted %+v, but the store has %+v", version, id, kind, predicted, actual)
 			}
@@ -79,11 +79,11 @@ func TestReplacedSizeMatchesTheStore(t *testing.T) {
 		}
 		data, failed := r.m.replacedSize(r.extract("crowd").plan)
 		sizes := func() (data, failed int64) { // without what replacedSize leaves out
-			failed = r.m.failedSize() - r.m.sizeOf(sectionFailedRanks)
+			failed = r.m.meter.failedSize() - r.m.sizeOf(sectionFailedRanks)
 			if failed > 0 {
 				failed -= state.EntryBytes + int64(len("crowd")) // its total in sectionFailedOwners
 			}
-			return r.m.used() - r.m.sizeOf(sectionMeta, sectionTimerWaits), failed
+			return r.m.meter.used() - r.m.sizeOf(sectionMeta, sectionTimerWaits), failed
 		}
 		dataBefore, failedBefore := sizes()
 		r.mustApply(command.AppendDrop(nil, 0, 0, "crowd"))

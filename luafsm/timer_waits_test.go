@@ -205,7 +205,7 @@ function G.replicated:many() for _ = 1, 1000 do after(1, "job") end end`)
 	r.fillQuota()
 	r.m.limits.quota.Derived = 1
 	r.fireAll()
-	if over, limit := -r.m.room(), int64(r.m.limits.failedBytes())+2000; over > limit || r.m.store.Section(sectionFailed).Count(nil) == 0 {
+	if over, limit := -r.m.meter.room(), int64(r.m.limits.failedBytes())+2000; over > limit || r.m.store.Section(sectionFailed).Count(nil) == 0 {
 		t.Errorf("the state is %d bytes over its quota, at most %d; %s", over, limit, r.timerCounts())
 	}
 }
