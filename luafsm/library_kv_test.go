@@ -152,7 +152,7 @@ for i = 1, 20 do kv:put(i, large, 60) end`)
 			obstacle(r)
 			r.runFor(100_000)
 			r.expect("the sizes", r.read(), "0 0 0 0")
-			if counts := r.m.timerCounts(); counts.Pending+counts.Failed > 0 {
+			if counts := r.m.timers.counts(); counts.Pending+counts.Failed > 0 {
 				t.Errorf("timers are left: %+v", counts)
 			}
 		})

@@ -158,5 +158,5 @@ func TestLoadKeepsFailedTimers(t *testing.T) {
 	r.set(settingQuota, 4e6)
 	r.loadAll(e)
 	r.expect("loaded", r.timerCounts(), "0 pending, 3000 failed, 0 evicted")
-	r.expect("indexed", fmt.Sprint(r.m.oldestOfHeaviest() > 0), "true")
+	r.expect("indexed", fmt.Sprint(r.m.timers.oldestOfHeaviest() > 0), "true")
 }

@@ -50,14 +50,14 @@ func TestPredictedRearmMatchesTheStore(t *testing.T) {
 			return sum
 		}
 		seen := map[string]bool{}
-		for _, id := range m.timerIDs(sectionFailed, sectionParked) {
-			record, section := m.timerRecord(id)
+		for _, id := range m.timers.ids(sectionFailed, sectionParked) {
+			record, section := m.timers.record(id)
 			kind := section + " " + textOf(record, nil, "waits")
 			seen[kind] = true
 			var predicted batchedChanges
-			m.predictRearm(id, &predicted)
+			m.timers.predictRearm(id, &predicted)
 			usedBefore, discountsBefore := m.meter.used(), discounts()
-			inBatches(&m.core, []int64{id}, m.rearm)
+			inBatches(&m.core, []int64{id}, m.timers.rearm)
 			actual := batchedChanges{growth: m.meter.used() - usedBefore, lostDiscount: discountsBefore - discounts(), setsTimer: true}
 			if predicted != actual {
 				t.Fatalf("version %d, timer %d (%s): predicted %+v, but the store has %+v", version, id, kind, predicted, actual)
