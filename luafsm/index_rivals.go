@@ -19,21 +19,21 @@ import (
 const inEffect stageID = 0
 
 // overtake applies those rules for a later deploy, whose stage is by. No transaction may be open.
-func (m *Machine) overtake(scripts []command.Script, changed []*object, by stageID) {
-	if m.current.dry {
+func (ib *indexBuilder) overtake(scripts []command.Script, changed []*object, by stageID) {
+	if ib.current.dry {
 		return
 	}
-	if m.limits.has(quirkNoTurns) {
+	if ib.limits.has(quirkNoTurns) {
 		by = inEffect
 	}
-	for _, s := range m.stages() {
+	for _, s := range ib.stages() {
 		contested := map[string]bool{}
 		for _, o := range changed {
 			if _, staged := s.classes[o.class]; staged {
 				contested[o.class] = true
 			}
 		}
-		fails := m.limits.has(quirkNoTurns)
+		fails := ib.limits.has(quirkNoTurns)
 		sources := s.sources()
 		for _, later := range scripts {
 			hash, ok := sources[later.Name]
@@ -43,7 +43,7 @@ func (m *Machine) overtake(scripts []command.Script, changed []*object, by stage
 			contested[later.Name] = true
 			fails = true
 			if by == inEffect {
-				m.noteOvertaken(later.Name, hash)
+				ib.noteOvertaken(later.Name, hash)
 			}
 		}
 		if len(contested) == 0 {
@@ -57,16 +57,16 @@ func (m *Machine) overtake(scripts []command.Script, changed []*object, by stage
 			s.overtaken = true
 			reason = slices.Max(slices.Collect(maps.Keys(contested))) + command.Conflict
 		}
-		m.failStage(s, reason)
+		ib.failStage(s, reason)
 	}
 }
 
 // isBehind reports whether a deploy that has displaced a stage has yet to end. Several may have overtaken it.
-func (m *Machine) isBehind(s *stage) bool {
+func (ib *indexBuilder) isBehind(s *stage) bool {
 	if s.behind == inEffect {
 		return false
 	}
-	return slices.ContainsFunc(m.stages(), func(other *stage) bool {
+	return slices.ContainsFunc(ib.stages(), func(other *stage) bool {
 		if other.overtaken {
 			mayBeginAgain := other.offered > 0 && other.behind != inEffect
 			return mayBeginAgain && s.offered > 0 && s.offered < other.offered && other.contradicts(s)
@@ -87,65 +87,65 @@ func (s *stage) contradicts(other *stage) bool {
 }
 
 // noteOffered marks a stage as that of startup files. No transaction may be open.
-func (m *Machine) noteOffered(id stageID) {
-	if s := m.stage(id); s != nil && s.offered == 0 && !m.limits.has(quirkNoTurns) {
-		s.offered = int64(m.current.index)
-		inBatches(&m.core, []*stage{s}, m.putStage)
+func (ib *indexBuilder) noteOffered(id stageID) {
+	if s := ib.stage(id); s != nil && s.offered == 0 && !ib.limits.has(quirkNoTurns) {
+		s.offered = int64(ib.current.index)
+		inBatches(ib.core, []*stage{s}, ib.putStage)
 	}
 }
 
 // errBehind asks a displaced stage's client to repeat its deploy. Clients wait for as long as the text changes, so it
 // counts the steps of the builds, and then the time until an abandoned one is discarded.
-func (m *Machine) errBehind() error {
+func (ib *indexBuilder) errBehind() error {
 	var steps, expires int64
-	for _, s := range m.stages() {
+	for _, s := range ib.stages() {
 		steps += s.steps
-		if !m.isBehind(s) {
+		if !ib.isBehind(s) {
 			expires = max(expires, s.expires)
 		}
 	}
-	if m.Building() {
+	if ib.building() {
 		return errBuilding(fmt.Sprintf("behind another deploy, step %d", steps))
 	}
-	return errBuilding(fmt.Sprintf("behind another deploy, for up to %d s", max(expires-m.clock, 0)/1000))
+	return errBuilding(fmt.Sprintf("behind another deploy, for up to %d s", max(expires-ib.clock, 0)/1000))
 }
 
 // checkTurn returns an error if a deploy's stage has failed, or must still wait.
-func (m *Machine) checkTurn(id stageID) error {
-	s := m.stage(id)
+func (ib *indexBuilder) checkTurn(id stageID) error {
+	s := ib.stage(id)
 	switch {
 	case s == nil:
 		return nil
-	case s.outcome() == nil && m.isBehind(s):
-		return m.errBehind()
+	case s.outcome() == nil && ib.isBehind(s):
+		return ib.errBehind()
 	}
 	return s.outcome()
 }
 
 // awaitRival keeps startup files waiting while the deploy that has overtaken them may still fail, and lets them begin
 // again if it has failed. No transaction may be open.
-func (m *Machine) awaitRival(id stageID) error {
-	switch s := m.stage(id); {
+func (ib *indexBuilder) awaitRival(id stageID) error {
+	switch s := ib.stage(id); {
 	case s == nil || s.behind == inEffect:
-	case m.isBehind(s):
-		return m.errBehind()
+	case ib.isBehind(s):
+		return ib.errBehind()
 	default:
-		m.unstageIndexes(id)
+		ib.unstage(id)
 	}
 	return nil
 }
 
 // noteOvertaken adds a source to a script's lineage, as if it had been deployed when its build began. A node whose
 // startup file has that source then skips it, also after the stage has expired.
-func (m *Machine) noteOvertaken(script, hash string) {
-	l := m.lineageOf(script)
+func (ib *indexBuilder) noteOvertaken(script, hash string) {
+	l := lineageOf(ib.store, script)
 	if l.sources == "" {
 		return
 	}
 	l.sources = withRecord(l.sources, hash, sourcesMax)
-	deployed, _ := m.code.source(script)
+	deployed, _ := ib.code.source(script)
 	l.forgetOffers(hashOf(deployed)) // or else the file would count as an edit
-	m.begin()
-	m.setLineage(script, l)
-	m.commit()
+	ib.begin()
+	setLineage(ib.store, script, l)
+	ib.commit()
 }

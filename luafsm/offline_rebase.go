@@ -44,7 +44,7 @@ func (m *Machine) Rebase(skip uint64) error {
 	m.commit()
 	m.capState(false) // the new cluster has other voters
 	m.discardLoad()
-	m.unstageAll()
+	m.builds.unstageAll()
 	return nil
 }
 
