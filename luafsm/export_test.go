@@ -4,4 +4,6 @@ package luafsm
 
 var UpdateGolden = update
 
-func (m *Machine) CountersOf(object string) []string { return m.countersOf(m.roots.named(object)) }
+func (m *Machine) CountersOf(object string) []string {
+	return m.loads.countersOf(m.roots.named(object))
+}

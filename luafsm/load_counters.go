@@ -33,65 +33,67 @@ type lostCounters struct {
 // LostCounters returns how far a leader must skip, so that no built-in object issues a number twice after
 // a drop or a load. The log must reach the index highest. If margin is not 0, the log must also skip that
 // many indexes directly before the unfinished load commits, since its objects issue numbers until then.
-func (m *Machine) LostCounters() (highest raft.Index, margin uint64) {
-	load := m.store.Section(sectionLoad)
+func (m *Machine) LostCounters() (highest raft.Index, margin uint64) { return m.loads.toSkip() }
+
+func (ld *loader) toSkip() (highest raft.Index, margin uint64) {
+	load := ld.store.Section(sectionLoad)
 	id := numberOf(load, nil, "id")
 	if id == 0 {
-		m.lost.load = 0
-		return m.lost.highest, 0
+		ld.lost.load = 0
+		return ld.lost.highest, 0
 	}
-	if id != m.lost.load || (!m.lost.whole && load.Len(nil) == m.lost.pages) {
-		m.noteLoadedCounters(load)
+	if id != ld.lost.load || (!ld.lost.whole && load.Len(nil) == ld.lost.pages) {
+		ld.noteLoadedCounters(load)
 	}
-	return m.lost.highest, m.lost.margin
+	return ld.lost.highest, ld.lost.margin
 }
 
 // noteLoadedCounters notes the counters of the objects that the unfinished load replaces. It includes
 // those of their copies, since the cluster that they come from may have issued further numbers.
-func (m *Machine) noteLoadedCounters(load *state.Table) {
+func (ld *loader) noteLoadedCounters(load *state.Table) {
 	r := codec.NewReader([]byte(textOf(load, nil, "plan")))
 	plan := command.ReadLoadPlan(&r)
-	m.lost.load = numberOf(load, nil, "id")
-	m.lost.pages = int(plan.Pages)
-	m.lost.whole = load.Len(nil) == m.lost.pages
-	m.lost.margin = 0
+	ld.lost.load = numberOf(load, nil, "id")
+	ld.lost.pages = int(plan.Pages)
+	ld.lost.whole = load.Len(nil) == ld.lost.pages
+	ld.lost.margin = 0
 	for _, planned := range plan.Objects {
 		staged := &object{class: planned.Prototype}
-		if m.countersOf(staged) == nil {
+		if ld.countersOf(staged) == nil {
 			continue
 		}
-		m.lost.margin = plan.Margin
-		if old := m.roots.named(planned.Name); old != nil {
-			m.noteLostCounters(old)
+		ld.lost.margin = plan.Margin
+		if old := ld.roots.named(planned.Name); old != nil {
+			ld.noteLostCounters(old)
 		}
-		if table, ok := state.TableOf(m.store.Section(sectionStaged).GetString(nil, planned.Name)); ok {
+		if table, ok := state.TableOf(ld.store.Section(sectionStaged).GetString(nil, planned.Name)); ok {
 			staged.table = table
-			m.noteLostCounters(staged)
+			ld.noteLostCounters(staged)
 		}
 	}
 }
 
 // noteLostCounters notes the counters of an object that is about to go.
-func (m *Machine) noteLostCounters(o *object) {
-	if m.current.dry || m.Version() < command.Load.Since() { // an older member would reject the skip
+func (ld *loader) noteLostCounters(o *object) {
+	if ld.current.dry || ld.limits.version < command.Load.Since() { // an older member would reject the skip
 		return
 	}
-	m.lost.highest = max(m.lost.highest, m.highestCounter(o))
+	ld.lost.highest = max(ld.lost.highest, ld.highestCounter(o))
 }
 
 // counterLead returns how far the highest counter of any built-in object is ahead of the log.
-func (m *Machine) counterLead() uint64 {
-	highest := m.index
-	for _, name := range m.roots.names() {
-		highest = max(highest, m.highestCounter(m.roots.named(name)))
+func (ld *loader) counterLead() uint64 {
+	highest := ld.index
+	for _, name := range ld.roots.names() {
+		highest = max(highest, ld.highestCounter(ld.roots.named(name)))
 	}
-	return uint64(highest - m.index)
+	return uint64(highest - ld.index)
 }
 
 // highestCounter returns the highest number that a built-in object has issued, and 0 for another object.
-func (m *Machine) highestCounter(o *object) (highest raft.Index) {
-	for _, field := range m.countersOf(o) {
-		if n := numberOf(o.table, nil, field); n > 0 && raft.Index(n) <= m.index+counterLeadMax {
+func (ld *loader) highestCounter(o *object) (highest raft.Index) {
+	for _, field := range ld.countersOf(o) {
+		if n := numberOf(o.table, nil, field); n > 0 && raft.Index(n) <= ld.index+counterLeadMax {
 			highest = max(highest, raft.Index(n))
 		}
 	}
@@ -99,8 +101,8 @@ func (m *Machine) highestCounter(o *object) (highest raft.Index) {
 }
 
 // countersOf returns the fields from which an object issues numbers, if its prototype is built in.
-func (m *Machine) countersOf(o *object) []string {
-	def := m.prog.class(o)
+func (ld *loader) countersOf(o *object) []string {
+	def := ld.prog.class(o)
 	if def == nil {
 		return nil
 	}

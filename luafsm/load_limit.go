@@ -17,13 +17,13 @@ const (
 var errLoadWrites = &failure{command.CodeBudget, textWriteLimit + "or load fewer objects at a time, or migrate in steps with the option stepwise"}
 
 // limitAfterMoving returns what a plan's objects leave of a write limit. As there, 0 means that there is none.
-func (m *Machine) limitAfterMoving(plan command.LoadPlan, limit int64, exists func(object string) bool) (int64, error) {
+func (ld *loader) limitAfterMoving(plan command.LoadPlan, limit int64, exists func(object string) bool) (int64, error) {
 	if limit == 0 {
 		return 0, nil
 	}
 	var bytes int64
 	for _, o := range plan.Objects {
-		bytes += loadedObjectBytes + movedIndexBytes*int64(len(m.prog.indexes(&object{class: o.Prototype})))
+		bytes += loadedObjectBytes + movedIndexBytes*int64(len(ld.prog.indexes(&object{class: o.Prototype})))
 		if exists(o.Name) {
 			bytes += replacedObjectBytes
 		}
@@ -32,7 +32,7 @@ func (m *Machine) limitAfterMoving(plan command.LoadPlan, limit int64, exists fu
 		return limit - bytes, nil
 	}
 	// The earlier parts lower the limit for the later ones, so the advice assumes a full state.
-	most := int64(len(plan.Objects)) * m.limits.leastWriteLimit() / (bytes + 1)
+	most := int64(len(plan.Objects)) * ld.limits.leastWriteLimit() / (bytes + 1)
 	return 0, &failure{command.CodeBudget, fmt.Sprintf("%sor load at most %d objects at a time", textWriteLimit, most)}
 }
 

@@ -20,7 +20,7 @@ const sectionGaps = "gaps"
 // that it issued. skip must be large enough that those numbers are never issued again. If a
 // built-in object's counter is ahead of the log, Rebase adds its lead to skip.
 func (m *Machine) Rebase(skip uint64) error {
-	skip += min(m.counterLead(), math.MaxUint64-skip)
+	skip += min(m.loads.counterLead(), math.MaxUint64-skip)
 	machine := m.store.Section(sectionMachine)
 	ring, timer := readRing(machine, nil), uint64(numberOf(machine, nil, "timer"))
 	if last := max(uint64(m.index), ring.last, timer); skip > serialMax/2 || last > serialMax/2-skip {
@@ -43,7 +43,7 @@ func (m *Machine) Rebase(skip uint64) error {
 	empty(m.store.Section(sectionOwners))
 	m.commit()
 	m.capState(false) // the new cluster has other voters
-	m.discardLoad()
+	m.loads.discard()
 	m.builds.unstageAll()
 	return nil
 }

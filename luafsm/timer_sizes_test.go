@@ -77,7 +77,7 @@ func TestReplacedSizeMatchesTheStore(t *testing.T) {
 		if loaded {
 			r.loadAll(r.extract("crowd"))
 		}
-		data, failed := r.m.replacedSize(r.extract("crowd").plan)
+		data, failed := r.m.loads.replacedSize(r.extract("crowd").plan)
 		sizes := func() (data, failed int64) { // without what replacedSize leaves out
 			failed = r.m.meter.failedSize() - r.m.sizeOf(sectionFailedRanks)
 			if failed > 0 {
