@@ -186,7 +186,7 @@ func (st *sessionTable) evictSurplus(opened uint64) {
 	}
 }
 
-// evictOwn replaces sessionTable.evictSurplus under quirkOwnSessionsEvicted. It runs before the
+// evictOwn replaces evictSurplus under quirkOwnSessionsEvicted. It runs before the
 // session is opened.
 func (st *sessionTable) evictOwn() {
 	for range sessionsDropMax {

@@ -46,7 +46,7 @@ func BenchmarkApplyIncSession(b *testing.B) {
 	}
 }
 
-// sessionTable.open opens a client session and returns its ID.
+// openSession opens a client session and returns its ID.
 func (r *rig) openSession() uint64 {
 	r.t.Helper()
 	res := r.apply(command.AppendOpen(nil))[0]
