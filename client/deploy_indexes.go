@@ -12,7 +12,7 @@ import (
 
 // building returns err if it asks to repeat a request until its indexes are built, and otherwise nil.
 func building(err error) *Error {
-	if e, ok := errors.AsType[*Error](err); ok && command.IsBuilding(e.Code, e.Message) {
+	if e, ok := errors.AsType[*Error](err); ok && command.IsBuilding(e) {
 		return e
 	}
 	return nil

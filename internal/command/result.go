@@ -2,6 +2,7 @@ package command
 
 import (
 	"errors"
+	"strings"
 
 	"github.com/syncsh/syncsh/internal/codec"
 )
@@ -89,7 +90,8 @@ type Error struct {
 	Index     uint64
 	Cause     error // the context's error, if the client interrupted the call
 
-	inDoubt bool // see InDoubt
+	inDoubt  bool // see InDoubt
+	building bool // see IsBuilding
 }
 
 // InDoubt returns a copy of e for which IsInDoubt is true. The client uses it for the timeout of
@@ -115,7 +117,9 @@ func (r Result) Err() error {
 	if r.Code == CodeOK {
 		return nil
 	}
-	return &Error{Code: r.Code, Message: r.Message, Traceback: r.Traceback, Value: r.Value, Index: r.Index}
+	e := &Error{Code: r.Code, Message: r.Message, Traceback: r.Traceback, Value: r.Value, Index: r.Index}
+	e.building = r.Code == CodeOverloaded && strings.HasPrefix(r.Message, Building)
+	return e
 }
 
 // Result returns e's code and message as an encoded result.

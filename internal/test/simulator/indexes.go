@@ -54,7 +54,7 @@ func isCatalogs(c command.Head) bool {
 // catalogAnswered checks the response to one of those commands.
 func (h *history) catalogAnswered(o *op, res command.Result) {
 	switch {
-	case command.IsBuilding(res.Code, res.Message):
+	case command.IsBuilding(res.Err()):
 		h.w.stats.WaitingDeploys++
 	case strings.Contains(res.Message, "(unique index by_code)"):
 		h.w.stats.Duplicates++
