@@ -141,7 +141,7 @@ compare-tool: build
 	@$(COMPARE) build -o $(CURDIR)/bin/compare .
 
 # A selection of rows or systems is printed, and changes no file.
-compare: compare-tool ## on Linux: benchmark Redis, Tarantool, etcd, PySyncObj and lua5.1, and update the docs, in 20 minutes; ROWS=regexp SYSTEMS=regexp FLAGS='-time 1h'; QUICK=1 only checks the setup
+compare: compare-tool ## on Linux: benchmark Redis, Tarantool, etcd, PySyncObj and lua5.1, and update the docs, in 25 minutes; ROWS=regexp SYSTEMS=regexp FLAGS='-time 1h'; QUICK=1 only checks the setup
 	@$(COMPARE) build -o $(CURDIR)/bin/etcd go.etcd.io/etcd/server/v3 || rm -f bin/etcd
 ifdef QUICK
 	@$(MAKE) --no-print-directory compare-check

@@ -17,7 +17,7 @@
 //	make overload ROWS='^10$' SYSTEMS=Python
 //
 // A row of the main table is named like "counter/1". The other tables are deployed, connections, orders,
-// records, tails, objects and lua.
+// indexes, records, tails, objects and lua.
 //
 // Some rows run only if ROWS selects them: "half reads", the counter with 16 and 1,024 in flight, reads with
 // 16, "local read", the memory for pairs of strings, and transfers while a second client watches an unused
@@ -60,6 +60,16 @@
 // same results from both. They are then killed and restarted. The data must meet consistency conditions
 // derived from TPC-C's, and give equal totals and query results.
 //
+// # Indexes
+//
+// A row of workloads/players has an email with a unique index, a team and a score with a compound one, and two
+// indexed tags. Both servers are filled and measured without indexes, build them, and are measured again. They get
+// the same 30,000 to 100,000 calls of each kind, with 64 in flight, and must return the same results. The memory of an entry
+// is the difference between two restarts from a snapshot.
+//
+// For their capacity, new servers are filled until they refuse. syncsh runs under ulimit -d with its default
+// quota, and Tarantool's arena gets three quarters of the memory.
+//
 // # Records
 //
 // The flat and nested records are workloads/records.lua and workloads/orders.lua. After the inserts come
@@ -68,7 +78,8 @@
 // the records' size, so that it packs them.
 //
 // Each server then writes a snapshot, which for Redis is a rewrite of its append-only file, and is killed and
-// restarted once per round. A restart ends with the first successful read. Its figures are medians, and a
+// restarted once per round. A restart ends with the first successful read. Its figures are medians. One more
+// restart follows updates that last until the server begins a snapshot by itself, and so replays a whole log. A
 // sum over all records is checked at the end.
 //
 // For the slowest writes, a third connection causes each event once per round, and a row covers all rounds.

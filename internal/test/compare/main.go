@@ -17,7 +17,7 @@ import (
 	"time"
 )
 
-//go:embed workloads/*.lua workloads/*.py workloads/*.ts workloads/shop
+//go:embed workloads/*.lua workloads/*.py workloads/*.ts workloads/shop workloads/players
 var workloadFiles embed.FS
 
 const (
@@ -69,12 +69,12 @@ func main() {
 	flag.StringVar(&o.dir, "dir", ".", "directory on the disk to measure, for temporary data")
 	flag.StringVar(&o.page, "page", "", "Markdown file to update; the chart is written next to it")
 	flag.StringVar(&o.readme, "readme", "", "Markdown file to update with the headline figures")
-	flag.Func("rows", "`regexp` that selects rows, such as 'transfer/1024', 'deployed', 'connections', 'orders', 'records', 'tails', 'objects' or 'lua'; by default the published ones", pattern(&o.rows))
+	flag.Func("rows", "`regexp` that selects rows, such as 'transfer/1024', 'deployed', 'connections', 'orders', 'indexes', 'records', 'tails', 'objects' or 'lua'; by default the published ones", pattern(&o.rows))
 	flag.Func("systems", "`regexp` that selects systems by their column headings, such as '1 node'", pattern(&o.systems))
 	flag.IntVar(&o.accounts, "accounts", 1_000_000, "number of accounts and of records")
 	flag.IntVar(&o.rounds, "rounds", 3, "number of rounds that measure every row")
 	flag.DurationVar(&o.duration, "duration", turnMax, "longest duration of a measurement")
-	flag.DurationVar(&o.limit, "time", 19*time.Minute, "time from the start by which measurements end; the rows of throughput share what the other tables leave")
+	flag.DurationVar(&o.limit, "time", 22*time.Minute, "time from the start by which measurements end; the rows of throughput share what the other tables leave")
 	flag.DurationVar(&o.rest, "rest", 12*time.Second, "time from the last update of the records until memory counts as at rest")
 	flag.BoolVar(&o.overload, "overload", false, "run the overload benchmark, whose rows are loads such as '10' and whose systems are clients")
 	flag.IntVar(&o.loops, "loops", 1_000_000, "iterations of the overload benchmark's slow method")
@@ -101,6 +101,7 @@ type part struct {
 
 var separateParts = []part{
 	{"orders", (*testbed).measureOrders},
+	{"indexes", (*testbed).measureIndexes},
 	{"records", (*testbed).measureRecords},
 	{"tails", (*testbed).measureTails},
 	{"objects", (*testbed).measureObjects},

@@ -23,8 +23,8 @@ const (
 	finalQueries = 200
 )
 
-// A shopServer runs order entry.
-type shopServer struct {
+// A luaServer is a syncsh node or Tarantool, which runs transactions that are written in Lua.
+type luaServer struct {
 	version string
 	process *exec.Cmd
 	dial    func(context.Context) (pipeline, error)
@@ -46,7 +46,7 @@ type ordersResult struct {
 
 // measureOrders gives one syncsh node and Tarantool the same transactions, and fails unless they agree.
 func (t *testbed) measureOrders(r *report) error {
-	theirs, err := t.startTarantool()
+	theirs, err := t.startTarantool("shop", "shop/spaces.lua")
 	if err != nil {
 		return err
 	}
@@ -54,7 +54,7 @@ func (t *testbed) measureOrders(r *report) error {
 	if err != nil {
 		return err
 	}
-	servers := []*shopServer{ours, theirs}
+	servers := []*luaServer{ours, theirs}
 	defer ours.stop()
 	defer theirs.stop()
 
@@ -75,16 +75,26 @@ func (t *testbed) measureOrders(r *report) error {
 		r.orders = append(r.orders, ordersResult{version: s.version, rate: n / s.seconds, p99: p99(s.latencies), cpu: 1e6 * cpu[i] / n, resident: resident})
 		r.versions = append(r.versions, s.version)
 	}
-	return t.restartAndAudit(servers, mix)
+	audit := transaction{object: "clerk", method: "audit", query: true}
+	return t.restartAndRun(servers, append(generate(finalQueries, mix.query), audit))
 }
 
 // startShop starts a durable syncsh node with an empty shop.
-func (t *testbed) startShop() (*shopServer, error) {
-	node, addr, err := t.startSyncsh("shop", "records", 1, "fsync")
+func (t *testbed) startShop() (*luaServer, error) {
+	s, addr, err := t.startLuaNode(t.plainSite(), "shop")
 	if err != nil {
 		return nil, err
 	}
-	defer node.Close()
+	_, deployErr := t.output(t.syncsh, "deploy", t.shop, t.path("shop/clerk.lua"), "-c", addr)
+	_, quotaErr := t.output(t.syncsh, "settings", "state_bytes", "1000000000000", "-c", addr)
+	return s, errors.Join(deployErr, quotaErr)
+}
+
+// startLuaNode starts a durable syncsh node.
+func (t *testbed) startLuaNode(at site, purpose string) (s *luaServer, addr string, err error) {
+	if _, addr, err = t.startSyncshAt(at, purpose, "records", 1, "fsync"); err != nil {
+		return nil, "", err
+	}
 	dial := func(ctx context.Context) (pipeline, error) {
 		if err := syncshReady(ctx, addr); err != nil {
 			return nil, err
@@ -92,13 +102,11 @@ func (t *testbed) startShop() (*shopServer, error) {
 		c, err := t.dialSyncsh(addr)
 		return syncshPipeline{c}, err
 	}
-	version, versionErr := t.syncshVersion()
-	_, deployErr := t.output(t.syncsh, "deploy", t.shop, t.path("shop/clerk.lua"), "-c", addr)
-	quotaErr := node.SetSetting(t.ctx, "state_bytes", 1e12)
-	return &shopServer{version: version, process: t.newest(), dial: dial}, errors.Join(versionErr, deployErr, quotaErr)
+	version, err := t.syncshVersion()
+	return &luaServer{version: version, process: t.newest(), dial: dial}, addr, err
 }
 
-func (s *shopServer) stop() {
+func (s *luaServer) stop() {
 	if s.conn != nil {
 		s.conn.close()
 		s.conn = nil
@@ -107,7 +115,7 @@ func (s *shopServer) stop() {
 }
 
 // connectAndRun waits for servers that have just started, and runs transactions on all of them at once.
-func (t *testbed) connectAndRun(servers []*shopServer, txs []transaction) error {
+func (t *testbed) connectAndRun(servers []*luaServer, txs []transaction) error {
 	var g errgroup.Group
 	for _, s := range servers {
 		g.Go(func() error {
@@ -130,7 +138,7 @@ func (t *testbed) connectAndRun(servers []*shopServer, txs []transaction) error 
 	return checkResponses(servers, txs)
 }
 
-func (t *testbed) orderRounds(servers []*shopServer, mix *orderMix) (err error) {
+func (t *testbed) orderRounds(servers []*luaServer, mix *orderMix) (err error) {
 	for round := range t.rounds {
 		txs := generate(mix.perRound, mix.next)
 		for _, s := range inTurns(servers, round) {
@@ -151,8 +159,8 @@ func (t *testbed) orderRounds(servers []*shopServer, mix *orderMix) (err error) 
 	return nil
 }
 
-// restartAndAudit kills the servers, and checks that they recover consistent and equal data.
-func (t *testbed) restartAndAudit(servers []*shopServer, mix *orderMix) error {
+// restartAndRun kills the servers, and checks with transactions that they recover equal data.
+func (t *testbed) restartAndRun(servers []*luaServer, txs []transaction) error {
 	for _, s := range servers {
 		s.stop()
 		s.process = t.command(s.process.Path, s.process.Args[1:]...)
@@ -160,13 +168,12 @@ func (t *testbed) restartAndAudit(servers []*shopServer, mix *orderMix) error {
 			return err
 		}
 	}
-	audit := transaction{object: "clerk", method: "audit", query: true}
-	return t.connectAndRun(servers, append(generate(finalQueries, mix.query), audit))
+	return t.connectAndRun(servers, txs)
 }
 
 // checkResponses checks that just the invalid transactions failed, and that the servers gave the same
 // results. A query among writes may overtake them, so its results are not compared.
-func checkResponses(servers []*shopServer, txs []transaction) error {
+func checkResponses(servers []*luaServer, txs []transaction) error {
 	writes := slices.ContainsFunc(txs, func(tx transaction) bool { return !tx.query })
 	for i, tx := range txs {
 		var results []string
@@ -196,7 +203,7 @@ func (r response) text(tx transaction) (string, error) {
 	}
 	var values []any
 	err := msgpack.Unmarshal(r.values, &values)
-	return fmt.Sprint(values), err
+	return strings.ReplaceAll(fmt.Sprint(values), "map[]", "[]"), err // an empty table is both
 }
 
 func (r *report) writeOrders(b *strings.Builder) {

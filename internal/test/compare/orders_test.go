@@ -44,7 +44,7 @@ func TestCheckResponses(t *testing.T) {
 		"a missing rollback":    {write, invalid, one, one, "succeeded"},
 		"a failure of both":     {write, write, refused, refused, "no such item"},
 	} {
-		servers := []*shopServer{{responses: []response{one, c.ours}}, {responses: []response{one, c.theirs}}}
+		servers := []*luaServer{{responses: []response{one, c.ours}}, {responses: []response{one, c.theirs}}}
 		err := checkResponses(servers, []transaction{c.before, c.tx})
 		if (err == nil) != (c.want == "") || (err != nil && !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: got %v, want %q", name, err, c.want)

@@ -5,7 +5,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"os/exec"
 	"regexp"
@@ -35,6 +34,7 @@ type recordsResult struct {
 	updateCPU           float64   // microseconds for one update
 	elapsed, cpu        []float64 // seconds
 	resident            []float64 // MiB
+	withLog             float64   // seconds for a restart when the next snapshot was due
 }
 
 // A recordStore is a client of a server that holds one dataset.
@@ -47,6 +47,8 @@ type recordStore interface {
 	sum(ctx context.Context, first, end int) (int64, error)
 	// snapshot returns once a restart would have no log to replay.
 	snapshot(ctx context.Context) error
+	// snapshotting reports whether the server is writing a snapshot.
+	snapshotting(ctx context.Context) (bool, error)
 	// backup returns once the server has saved a copy of its state.
 	backup(ctx context.Context) error
 	// another returns a client with a connection of its own.
@@ -105,7 +107,7 @@ func (t *testbed) startRecordsNode(d *dataset, s system, purpose string, quota i
 	if err != nil {
 		return nil, err
 	}
-	store := &syncshRecords{t: t, object: d.object, c: node, addr: addr}
+	store := &syncshRecords{t: t, object: d.object, c: node, addr: addr, dir: t.path(nodeName(purpose, 0, 1))}
 	server := &recordsServer{recordStore: store, system: s, records: d.size(t.accounts), process: t.newest()}
 	return server, node.SetSetting(t.ctx, "state_bytes", float64(quota))
 }
@@ -144,6 +146,9 @@ func (t *testbed) measureDataset(d *dataset) (map[system]recordsResult, error) {
 	for range t.rounds {
 		steps = append(steps, t.restart)
 	}
+	if d == datasets[0] {
+		steps = append(steps, t.restartWithLog)
+	}
 	for _, step := range append(steps, t.checkAndStop) {
 		for _, s := range servers {
 			if err := step(s); err != nil {
@@ -177,17 +182,7 @@ func (t *testbed) update(s *recordsServer) (err error) {
 	if err != nil {
 		return err
 	}
-	var workers sync.WaitGroup
-	errs := make([]error, updatesInFlight)
-	for w := range errs {
-		workers.Go(func() {
-			for i := w; i < t.accounts && errs[w] == nil; i += updatesInFlight {
-				errs[w] = s.increment(t.ctx, int(int64(i)*updateStride%int64(s.records)))
-			}
-		})
-	}
-	workers.Wait()
-	if err := cmp.Or(errs...); err != nil {
+	if err := t.scatterUpdates(s, t.accounts); err != nil {
 		return err
 	}
 	cpuAfter, err := cpuTime(s.process.Process.Pid)
@@ -195,10 +190,25 @@ func (t *testbed) update(s *recordsServer) (err error) {
 		return err
 	}
 	s.result.updateCPU = 1e6 * (cpuAfter - cpuBefore) / float64(t.accounts)
-	s.updates += t.accounts
 	s.updated = time.Now()
 	s.result.updating, err = residentMiB(s.process.Process.Pid, "VmHWM")
 	return err
+}
+
+// scatterUpdates makes the next n updates.
+func (t *testbed) scatterUpdates(s *recordsServer, n int) error {
+	var workers sync.WaitGroup
+	errs := make([]error, updatesInFlight)
+	for w := range errs {
+		workers.Go(func() {
+			for i := w; i < n && errs[w] == nil; i += updatesInFlight {
+				errs[w] = s.increment(t.ctx, int(int64(s.updates+i)*updateStride%int64(s.records)))
+			}
+		})
+	}
+	workers.Wait()
+	s.updates += n
+	return cmp.Or(errs...)
 }
 
 // settle measures a server that has been left alone since its updates, and then prepares it for
@@ -213,30 +223,6 @@ func (t *testbed) settle(s *recordsServer) (err error) {
 		return err
 	}
 	return s.snapshot(t.ctx)
-}
-
-// restart kills a server, and measures it from its next start until it has served a read.
-func (t *testbed) restart(s *recordsServer) error {
-	s.close()
-	kill(s.process)
-	t.awaitIdle()
-	began := time.Now()
-	s.process = t.command(s.process.Path, s.process.Args[1:]...)
-	if err := t.start("restarted "+string(s.system), s.process); err != nil {
-		return err
-	}
-	if err := t.await(string(s.system), s.reconnect); err != nil {
-		return err
-	}
-	_, readErr := s.sum(t.ctx, 0, 1)
-	elapsed := time.Since(began).Seconds()
-	cpu, cpuErr := cpuTime(s.process.Process.Pid)
-	resident, memoryErr := residentMiB(s.process.Process.Pid, "VmRSS")
-	r := &s.result
-	r.elapsed = append(r.elapsed, elapsed)
-	r.cpu = append(r.cpu, cpu)
-	r.resident = append(r.resident, resident)
-	return errors.Join(readErr, cpuErr, memoryErr)
 }
 
 // checkAndStop checks that every record and update has survived.
@@ -262,7 +248,8 @@ type syncshRecords struct {
 	object  string
 	c       *client.Client
 	addr    string
-	backups int // taken so far
+	dir     string // its data directory
+	backups int    // taken so far
 }
 
 func (s *syncshRecords) add(ctx context.Context, first, end int) error {
@@ -338,8 +325,7 @@ func (s *redisRecords) inBackground(ctx context.Context, command rueidis.Complet
 
 func (s *redisRecords) awaitChild(ctx context.Context) error {
 	for {
-		info, err := s.c.Do(ctx, s.c.B().Info().Section("persistence").Build()).ToString()
-		if err != nil || !redisSaving.MatchString(info) {
+		if saving, err := s.snapshotting(ctx); err != nil || !saving {
 			return err
 		}
 		time.Sleep(50 * time.Millisecond)

@@ -44,6 +44,7 @@ type report struct {
 	versions []string
 	skipped  []string
 	orders   []ordersResult // of syncsh and Tarantool
+	indexes  [][]string     // lines of their table
 	records  map[*dataset]map[system]recordsResult
 	tails    map[system]tails
 	objects  []objectCost
@@ -124,6 +125,7 @@ func (r *report) markdown() string {
 	r.writeConnections(&b)
 	r.writeObservers(&b)
 	r.writeOrders(&b)
+	r.writeIndexes(&b)
 	r.writeRecords(&b)
 	r.writeTails(&b)
 	r.writeObjects(&b)
@@ -279,8 +281,9 @@ func (r *report) writeRecords(b *strings.Builder) {
 	ours, theirs := r.records[datasets[0]][syncsh1], r.records[datasets[0]][redis1]
 	writeTable(b, fmt.Sprintf("Restart of one node with %s. A ratio above 1 means that syncsh needs more:", title(datasets[0])), 1,
 		[]string{"records", "syncsh", "Redis", "ratio"}, [][]string{
-			compared(median(ours.elapsed), median(theirs.elapsed), "restart from a snapshot, s"),
+			compared(median(ours.elapsed), median(theirs.elapsed), "restart just after a snapshot, s"),
 			compared(median(ours.cpu), median(theirs.cpu), "CPU time of that restart, s"),
+			compared(ours.withLog, theirs.withLog, "restart just before the next snapshot, s"),
 		})
 	var lines [][]string
 	for _, d := range datasets {

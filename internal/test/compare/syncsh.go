@@ -167,7 +167,7 @@ func (t *testbed) startSyncshAt(at site, purpose, object string, size int, durab
 		args = append(args, "--key-file", config.KeyFile)
 	}
 	for i, addr := range config.Addrs {
-		name := fmt.Sprintf("syncsh-%s-%d-of-%d", purpose, i+1, size)
+		name := nodeName(purpose, i, size)
 		own := []string{"--name", name, "--addr", addr, "--data", filepath.Join(at.dir, name)}
 		if err := t.start(name, at.command(t.syncsh, slices.Concat(args, own)...)); err != nil {
 			return config, "", err
@@ -178,6 +178,11 @@ func (t *testbed) startSyncshAt(at site, purpose, object string, size int, durab
 		return err
 	})
 	return config, leader, err
+}
+
+// nodeName returns the name of a cluster's ith node, and of its data directory.
+func nodeName(purpose string, i, size int) string {
+	return fmt.Sprintf("syncsh-%s-%d-of-%d", purpose, i+1, size)
 }
 
 // syncshLeader returns the leader's address once the given object is deployed.

@@ -33,8 +33,8 @@ const (
 	iprotoError     = 0x31
 )
 
-// startTarantool starts a durable server with an empty shop.
-func (t *testbed) startTarantool() (*shopServer, error) {
+// startTarantool starts a durable server with a script, whose arguments are an address, a directory and args.
+func (t *testbed) startTarantool(purpose, script string, args ...string) (*luaServer, error) {
 	version := t.version("tarantool", "--version")
 	if version == "" {
 		return nil, missing("Tarantool", "apt-get install tarantool")
@@ -43,15 +43,17 @@ func (t *testbed) startTarantool() (*shopServer, error) {
 	if err != nil {
 		return nil, err
 	}
-	data := t.path("tarantool")
+	name := "tarantool-" + purpose
+	data := t.path(name)
 	if err := os.Mkdir(data, 0o700); err != nil {
 		return nil, err
 	}
-	if err := t.start("tarantool", t.command("tarantool", t.path("shop/spaces.lua"), addrs[0], data)); err != nil {
+	args = append([]string{t.path(script), addrs[0], data}, args...)
+	if err := t.start(name, t.command("tarantool", args...)); err != nil {
 		return nil, err
 	}
 	dial := func(context.Context) (pipeline, error) { return dialTarantool(addrs[0]) }
-	return &shopServer{version: "Tarantool " + version, process: t.newest(), dial: dial}, nil
+	return &luaServer{version: "Tarantool " + version, process: t.newest(), dial: dial}, nil
 }
 
 // A tarantoolPipeline is a minimal client, which only calls functions.
