@@ -43,7 +43,7 @@ archives:
     builds_info: &root {owner: root, group: root}
     files:
       - {src: LICENSE, info: *root}
-      - {src: README.md, info: *root}
+      - {src: contrib/archive-readme.txt, dst: README.md, info: *root}
       - {src: bin/share, dst: share, info: *root}
 
 nfpms:

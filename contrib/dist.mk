@@ -34,8 +34,13 @@ WHEEL_DIR := dist
 # Debian requires a contact address: by default that of the last commit.
 MAINTAINER ?= The syncsh maintainers <$(shell git log -1 --format=%ce)>
 
-# The manual, with the pages outside docs/ that it links to.
-MANUAL := docs README.md CHANGELOG.md CONTRIBUTING.md contrib/README.md
+# The examples are picked by name, because running them can leave data and keys in their directories.
+EXAMPLES := examples/README.md examples/nodes examples/booking/setup examples/ledger/million
+EXAMPLES += $(wildcard $(addprefix examples/*/*.,md lua go py ts tsx html css conf sh) examples/*/v2/*.lua examples/*/testdata/*/*.lua)
+
+# The manual, with the files outside docs/ that it links to.
+MANUAL := docs README.md CHANGELOG.md CONTRIBUTING.md LICENSE contrib/README.md contrib/haproxy
+MANUAL += sdk/python/README.md sdk/typescript/README.md scripts/spec $(EXAMPLES)
 
 # Man pages, the manual, shell completions and the licenses of the dependencies, laid out as under /usr/share.
 share: build man
@@ -44,12 +49,13 @@ share: build man
 		file=bin/share/$${c#*:}; mkdir -p $${file%/*}; bin/syncsh completion $${c%%:*} >$$file; \
 	done
 	@mkdir -p bin/share/doc/syncsh && $(GO) run ./contrib/licenses $(LICENSED_FOR) >bin/share/doc/syncsh/THIRD_PARTY_LICENSES
-	@tar -cf - --exclude '*.sh' --exclude '*.py' $(MANUAL) | tar -xf - -C bin/share/doc/syncsh
+	@tar -cf - --exclude docs/screenshots/make.sh $(MANUAL) | tar -xf - -C bin/share/doc/syncsh
 	@chmod -R u=rwX,go=rX bin/share
 
 install: share ## install the binary, man pages, manual and completions: PREFIX=/usr/local, DESTDIR, INSTALL='sudo install'
 	@set -e; for file in syncsh $$(cd bin && find share -type f); do \
-		case $$file in syncsh) mode=755 dir="$(prefix)/bin";; *) mode=644 dir="$(prefix)/$${file%/*}";; esac; \
+		case $$file in syncsh) dir="$(prefix)/bin";; *) dir="$(prefix)/$${file%/*}";; esac; \
+		if [ -x bin/$$file ]; then mode=755; else mode=644; fi; \
 		[ -d "$$dir" ] || $(INSTALL) -d "$$dir"; \
 		$(INSTALL) -m $$mode bin/$$file "$$dir"; \
 	done

@@ -2,6 +2,7 @@ package arch
 
 import (
 	"bytes"
+	"flag"
 	"fmt"
 	"io/fs"
 	"os"
@@ -56,7 +57,44 @@ func TestLinks(t *testing.T) {
 	}
 }
 
-func brokenLinks(dir, path, text string, read func(string) ([]byte, error)) (wrong []string) {
+var installedDir = flag.String("installed", "", "check the links of the installation in this directory")
+
+// TestInstalledLinks checks that an installed manual links only to what is installed. TestInstall runs it.
+func TestInstalledLinks(t *testing.T) {
+	if *installedDir == "" {
+		t.Skip("run by make distcheck")
+	}
+	pages := 0
+	err := filepath.WalkDir(*installedDir, func(path string, _ fs.DirEntry, err error) error {
+		if err != nil || !strings.HasSuffix(path, ".md") {
+			return err
+		}
+		pages++
+		text, err := os.ReadFile(path)
+		for _, problem := range missingTargets(path, string(text), os.ReadFile) {
+			t.Errorf("%s: %s", path, problem)
+		}
+		return err
+	})
+	if err != nil || pages < 10 {
+		t.Errorf("got %d pages and the error %v, want the whole manual", pages, err)
+	}
+}
+
+// brokenLinks is like missingTargets, but also checks the source files that a page names.
+func brokenLinks(dir, path, text string, read func(string) ([]byte, error)) []string {
+	wrong := missingTargets(path, text, read)
+	text = fenced.ReplaceAllString(text, "")
+	for _, m := range fileName.FindAllStringSubmatch(text, -1) {
+		if _, err := read(filepath.Join(dir, filepath.FromSlash(m[1]))); err != nil {
+			wrong = append(wrong, m[1]+" is not there")
+		}
+	}
+	return wrong
+}
+
+// missingTargets describes the links of a page that lead to no file or heading.
+func missingTargets(path, text string, read func(string) ([]byte, error)) (wrong []string) {
 	text = fenced.ReplaceAllString(text, "")
 	for _, m := range link.FindAllStringSubmatch(text, -1) {
 		target, heading, _ := strings.Cut(m[1], "#")
@@ -74,11 +112,6 @@ func brokenLinks(dir, path, text string, read func(string) ([]byte, error)) (wro
 		}
 		if heading != "" && !headingAnchors(string(page))[heading] {
 			wrong = append(wrong, fmt.Sprintf("%s has no heading #%s", filepath.Base(to), heading))
-		}
-	}
-	for _, m := range fileName.FindAllStringSubmatch(text, -1) {
-		if _, err := read(filepath.Join(dir, filepath.FromSlash(m[1]))); err != nil {
-			wrong = append(wrong, m[1]+" is not there")
 		}
 	}
 	return wrong

@@ -51,7 +51,7 @@ func TestInstall(t *testing.T) {
 		root := t.TempDir()
 		commandOutput(t, root, nil, "dpkg-deb", "--extract", artifact(t, "syncsh_*_"+runtime.GOARCH+".deb"), ".")
 		requireFiles(t, root, "lib/systemd/system/syncsh.service", "usr/lib/sysusers.d/syncsh.conf", "etc/syncsh/node.env")
-		requireFiles(t, filepath.Join(root, "usr/share"), shareFiles...)
+		requireShare(t, source, root, "usr/share")
 		runREADMESession(t, filepath.Join(root, "usr/bin"))
 	})
 
@@ -63,7 +63,7 @@ func TestInstall(t *testing.T) {
 	t.Run("archive", func(t *testing.T) {
 		root := t.TempDir()
 		commandOutput(t, root, nil, "tar", "--strip-components=1", "-xzf", artifact(t, "syncsh_*_linux_"+runtime.GOARCH+".tar.gz"))
-		requireFiles(t, filepath.Join(root, "share"), shareFiles...)
+		requireShare(t, source, root, "share")
 		runREADMESession(t, root)
 	})
 
@@ -82,7 +82,7 @@ func TestInstall(t *testing.T) {
 	t.Run("make install", func(t *testing.T) {
 		root := t.TempDir()
 		commandOutput(t, source, nil, "make", "install", "DESTDIR="+root, "PREFIX=/opt")
-		requireFiles(t, filepath.Join(root, "opt/share"), shareFiles...)
+		requireShare(t, source, root, "opt/share")
 		runREADMESession(t, filepath.Join(root, "opt/bin"))
 		commandOutput(t, source, nil, "make", "uninstall", "DESTDIR="+root, "PREFIX=/opt")
 		if left := commandOutput(t, root, nil, "find", ".", "-type", "f"); left != "" {
@@ -270,6 +270,15 @@ func runREADMESession(t *testing.T, binDir string) {
 	if !checkedOutput {
 		t.Error("README.md has no session")
 	}
+}
+
+// requireShare checks the directory share of an installation in root, and the links of all its pages.
+func requireShare(t *testing.T, source, root, share string) {
+	t.Helper()
+	requireFiles(t, filepath.Join(root, share), shareFiles...)
+	examples := strings.Fields(commandOutput(t, source, nil, "git", "ls-files", "examples"))
+	requireFiles(t, filepath.Join(root, share, "doc/syncsh"), examples...)
+	commandOutput(t, source, nil, "go", "test", "-vet=off", "-count=1", "./internal/test/arch", "-run", "^TestInstalledLinks$", "-installed", root)
 }
 
 func requireFiles(t *testing.T, dir string, patterns ...string) {
