@@ -108,6 +108,27 @@ func TestDeployIsTriedAgainAfterItsError(t *testing.T) {
 	}
 }
 
+// A dry run without the new indexes says nothing about a retry that finds them complete.
+func TestRetryIsTriedWithItsIndexes(t *testing.T) {
+	const methods = "\nfunction A:init() self.rows = {} for i = 1, 8000 do self.rows[i] = {n = i} end end"
+	d := newSlowDeploy(t, `local A = object "a"`+methods)
+	d.attempt(1, 0)
+	d.finish()
+	indexed := `local A = object("a", {indexes = {rows = {by_n = {"n"}}}})` + methods
+	d.payload = command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "a.lua", Source: indexed}})
+	first := d.attempt(2, 1)
+	d.finish()
+	d.want(first, false, 2)
+
+	d.c.tickN(ticksPerSecond / 2)
+	retry := d.attempt(2, 1)
+	if got := len(d.leader.unlinted); got != 3 {
+		t.Fatalf("got %d dry runs, want a third for the retry", got)
+	}
+	d.finish()
+	d.want(retry, true, 3)
+}
+
 func TestExpiredDeployGetsNoDryRun(t *testing.T) {
 	d := newSlowDeploy(t, "object 'a'")
 	d.attempt(1, 0)
