@@ -11,6 +11,10 @@ package raft
 // transfer overrides a promise. The lease is therefore void during a transfer, and for the
 // rest of the term once MsgTimeoutNow has been sent, since that may arrive at any time. A
 // new leader has no lease (scenario 33) until it has committed an entry of its term.
+//
+// None of this depends on the election timeout: until its promise expires, a member neither
+// campaigns nor grants a vote or pre-vote. A new leader needs a quorum, which includes a member
+// that promised, or the old leader, which stops relying on the promises before it votes.
 
 // SetTime sets the monotonic clock, in milliseconds since a point before the call to New.
 // Read the clock after other inputs have arrived, and call SetTime before passing them in,

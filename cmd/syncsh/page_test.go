@@ -105,6 +105,7 @@ func writeHelp(b *strings.Builder, cmd *cobra.Command, shared *pflag.FlagSet) {
 
 	links := flagLinks(common)
 	description := cmp.Or(cmd.Long, cmd.Short)
+	description = strings.TrimSuffix(description, aboutExitCodes) // the page has a fuller table
 	for _, note := range sharedNotes {
 		if before, after, found := strings.Cut(description, "\n\n"+note.text); found {
 			description = before + after

@@ -117,17 +117,19 @@ func missingTargets(path, text string, read func(string) ([]byte, error)) (wrong
 	return wrong
 }
 
-// TestArchitectureNames checks that the functions named in docs/internals/ARCHITECTURE.md exist.
+// TestArchitectureNames checks that the functions named in ARCHITECTURE.md and CONTRIBUTING.md exist.
 func TestArchitectureNames(t *testing.T) {
-	page, err := os.ReadFile(filepath.Join(moduleRoot(t), "docs/internals/ARCHITECTURE.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
 	names := map[string]bool{}
-	for _, m := range regexp.MustCompile("`([A-Za-z]*[a-z][A-Z][A-Za-z]*)`").FindAllStringSubmatch(string(page), -1) {
-		names[m[1]] = false
+	for _, file := range []string{"docs/internals/ARCHITECTURE.md", "CONTRIBUTING.md"} {
+		page, err := os.ReadFile(filepath.Join(moduleRoot(t), file))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range regexp.MustCompile("`([A-Za-z]*[a-z][A-Z][A-Za-z]*)`").FindAllStringSubmatch(string(page), -1) {
+			names[m[1]] = false
+		}
 	}
-	err = filepath.WalkDir(moduleRoot(t), func(path string, _ fs.DirEntry, err error) error {
+	err := filepath.WalkDir(moduleRoot(t), func(path string, _ fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(path, ".go") {
 			return err
 		}
@@ -141,7 +143,7 @@ func TestArchitectureNames(t *testing.T) {
 	})
 	for name, found := range names {
 		if !found {
-			t.Errorf("docs/internals/ARCHITECTURE.md names %s, which is not there", name)
+			t.Errorf("ARCHITECTURE.md or CONTRIBUTING.md names %s, which is not there", name)
 		}
 	}
 	if err != nil || len(names) < 5 {

@@ -7,8 +7,26 @@
 // A world is a cluster of one to seven members on one goroutine. It runs the production
 // replica, applier, store and state machine, with a driver that does in virtual time what
 // internal/server/node does with goroutines, sockets and disks. The seed determines
-// everything, so failures are reproducible. docs/internals/EVIDENCE.md lists the faults and the
-// checks.
+// everything, so failures are reproducible. docs/internals/EVIDENCE.md lists the checks.
+//
+// Each seed picks 1 to 7 members, a durability mode, limits and a mix of:
+//
+//   - lost, duplicated, delayed and reordered messages, and one-way or two-way partitions;
+//   - crashes, pauses and power loss; failing, full, lost and corrupted disks; clock skew, drift and jumps;
+//   - membership changes, leadership transfers, snapshots, deploys, the expiry of sessions and old files, and
+//     permission changes;
+//   - faults aimed at one moment: a power failure just after a vote, a leader that is deposed while it and one
+//     follower are paused, the partition of a leader that holds a lease, and a snapshot that arrives again
+//     after its installation;
+//   - a follower's disk put back to an old copy, across terms, under a leader that has its acknowledgements;
+//   - unequal election timeouts and, in every eighth seed, round trips of up to 500 ms and links of 10 or 20
+//     Mbit/s.
+//
+// Every second seed also restarts in-memory nodes too quickly for their cluster to survive, with partitions, a
+// model of gossip, and nodes that behave as release 0.4 does.
+//
+// Otherwise at most one member at a time has lost acknowledged data. A run fails if too few calls succeed or a
+// class of faults is too rare.
 //
 // Start reading at world.go and member.go. nemesis.go, damage.go and fleet.go inject faults
 // and operator actions; aimed.go and lease.go time faults for particular moments.
