@@ -55,5 +55,7 @@ func (c *Client) repeatWhileBuilding(ctx context.Context, op Op, mode Mode, payl
 		}
 		last = next
 	}
-	return Result{}, &Error{Code: last.Code, Message: last.Message, Cause: ctx.Err()}
+	stalled := building(Result{Code: last.Code, Message: last.Message}.Err())
+	stalled.Cause = ctx.Err()
+	return Result{}, stalled
 }

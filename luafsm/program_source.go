@@ -1,14 +1,24 @@
 package luafsm
 
 import (
+	"fmt"
+
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/luafsm/internal/source"
 	"github.com/yuin/gopher-lua/ast"
 )
 
-// A Finding is a problem at a position in a script. It has the fields File, Line, Col and Text, and
-// prints as "file:line:column: text".
-type Finding = source.Finding
+// A Finding is a problem at a position in a script.
+type Finding struct {
+	File      string
+	Line, Col int
+	Text      string
+}
+
+// String returns the finding as "file:line:column: text".
+func (f Finding) String() string {
+	return fmt.Sprintf("%s:%d:%d: %s", f.File, f.Line, f.Col, f.Text)
+}
 
 // A Source is a script that is being parsed and compiled.
 type Source struct {
@@ -22,7 +32,7 @@ type Source struct {
 func Parse(s command.Script) (*Source, *Finding) {
 	src, f := readSource(s.Name, s.Source, settingMax("script_bytes"))
 	if f == nil {
-		src.Chunk, f = src.scanned.Parse()
+		f = src.parse()
 	}
 	return src, f
 }
@@ -31,9 +41,15 @@ func Parse(s command.Script) (*Source, *Finding) {
 func readSource(name, text string, bytesMax int) (*Source, *Finding) {
 	scanned, f := source.Scan(name, text, bytesMax)
 	if f != nil {
-		return nil, f
+		return nil, (*Finding)(f)
 	}
 	return &Source{Name: name, scanned: *scanned}, nil
+}
+
+func (s *Source) parse() *Finding {
+	chunk, f := s.scanned.Parse()
+	s.Chunk = chunk
+	return (*Finding)(f)
 }
 
 // Text returns the source, without any byte order mark or #! line.

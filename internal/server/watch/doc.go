@@ -34,7 +34,7 @@
 // Subscribers with the same query share one run, until it calls caller(); then each user gets their
 // own. Code that reads state for a query must record the read, and TestEveryReadIsRecorded fails
 // for a new path that doesn't. Live queries take turns between users in a queue of their own
-// (luafsm/live_queue.go), since one run may serve many connections.
+// (luafsm/internal/runqueue), since one run may serve many connections.
 //
 // A client's mirrors and live queries share one connection (client/shared.go; over HTTP,
 // internal/server/web/shared.go). Each is opened by a request of its own, so the others are not

@@ -30,16 +30,11 @@ const DocBytesMax = 8192
 // shownTokenMax is the length of the longest token that a syntax error quotes.
 const shownTokenMax = 64
 
-// A Finding is a problem at a position in a script.
+// A Finding is a problem at a position in a script. It converts to a luafsm.Finding.
 type Finding struct {
 	File      string
 	Line, Col int
 	Text      string
-}
-
-// String returns the finding as "file:line:column: text".
-func (f Finding) String() string {
-	return fmt.Sprintf("%s:%d:%d: %s", f.File, f.Line, f.Col, f.Text)
 }
 
 // A Script is a source that has been scanned.
