@@ -59,6 +59,9 @@ type progress struct {
 	// or 0 if there is no request. The snapshot is sent concurrently with appends.
 	wants    Index
 	transfer transfer
+	// backlogEnd is where the log ended when the latest transfer began. However fast the member
+	// is, it needs the entries between the snapshot and that index; see LimitHold.
+	backlogEnd Index
 }
 
 type inflight struct {
@@ -77,7 +80,7 @@ type transfer struct {
 	// asked means that the final chunk has been sent. That chunk has no data if the file is
 	// empty, or if the follower already has the whole file and is installing it.
 	asked bool
-	// silentTicks counts the ticks since the transfer last advanced.
+	// silentTicks counts the ticks since the transfer last advanced, or the follower was absent.
 	silentTicks int
 	// checked is the offset of the empty chunk that checkTransfer sent to detect lost
 	// chunks. It is reset to 0 when the transfer advances.

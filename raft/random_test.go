@@ -447,6 +447,7 @@ func (w *world) snapshot(a *simMember) {
 	meta := SnapshotMeta{Index: a.applied, Term: term, Config: c, Bytes: uint64(len(file))}
 	binary.BigEndian.PutUint64(meta.Sum[:], uint64(a.id)<<32|uint64(w.step))
 	w.keepFile(a, meta, file)
+	a.r.LimitHold(uint64(w.step%3)*500, uint64(1+w.step%5)*600)
 	a.r.Compact(meta)
 	w.eventCounts["compacted"]++
 }

@@ -76,7 +76,11 @@ func TestStuckTransfer(t *testing.T) {
 		if transfer.acked != 16 {
 			t.Fatalf("of snapshot %d %d bytes have arrived, want 16", old, transfer.acked)
 		}
-		play("tick 1 5", "drop 3", "deliver 2", "deliver 1", "tick 1 5", "drop 3", "deliver 2", "deliver 1")
+		for range 2 {
+			leader := p.members[1].r
+			leader.progressOf(3).heardAt = leader.now // it responds to heartbeats, but gets no chunk
+			play("tick 1 5", "drop 3", "deliver 2", "deliver 1")
+		}
 		if n < transferTimeouts && transfer.meta.Index != old {
 			t.Errorf("snapshot %d was given up after %d timeouts, want %d", old, n, transferTimeouts)
 		}
