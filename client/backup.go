@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// dumpTimeout limits how long a node may take to write the snapshot for a backup.
+	// dumpTimeout limits how long a node may take to write a snapshot, also for a backup.
 	dumpTimeout = 10 * time.Minute
 	// backupTries limits the number of attempts at a backup when nodes fail.
 	backupTries = 5

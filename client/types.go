@@ -240,6 +240,8 @@ type Migration = command.Migration
 //		HistorySeconds int64
 //		HistoryBytes   int64
 //
+//		SnapshotBytes uint64 // size of the newest snapshot; 0 if the node is too old to report it
+//
 //		Keys     []string // fingerprints of the cluster keys that the node has
 //		Insecure bool     // the node runs with --insecure
 //

@@ -10,12 +10,18 @@ import (
 
 // snapshot handles a client's request for a snapshot. It first issues a read, so that the
 // snapshot includes every acknowledged call. The read gets half of the request's time.
+//
+// Without a timeout, the read gets half of the default, and the writing as much as a backup's. But a
+// node that has no state yet would spend that time waiting for a leader.
 func (l *loop) snapshot(to replica.Replier, req wire.Request) {
+	timeoutMs := min(cmp.Or(req.TimeoutMs, replica.TimeoutDefaultMs), replica.TimeoutMaxMs)
+	if req.TimeoutMs == 0 && l.replica.Applied().Index > 0 {
+		req.TimeoutMs = replica.TimeoutMaxMs
+	}
 	if req.Mode == wire.Stale {
 		l.replica.Submit(to, req)
 		return
 	}
-	timeoutMs := min(cmp.Or(req.TimeoutMs, replica.TimeoutDefaultMs), replica.TimeoutMaxMs)
 	l.replica.Submit(&snapshotAfterRead{l.Node, to, req, l.replica.Ticket(to, req).Deadline},
 		wire.Request{Op: wire.OpQuery, TimeoutMs: max(timeoutMs/2, 1), Payload: command.AppendSettings(nil)})
 }

@@ -146,6 +146,7 @@ func (l *loop) status() (s wire.NodeStatus) {
 	s.SessionsEvicted = applied.SessionsEvicted
 	s.VotersTarget = applied.Autopilot.Voters
 	s.SnapshotIndex = uint64(l.replica.Snapshot().Index)
+	s.SnapshotBytes = l.replica.Snapshot().Bytes
 	s.ProcessBytes = processBytes()
 	s.LogFirst = uint64(st.FirstIndex)
 	s.LogBytes = st.LogBytes
