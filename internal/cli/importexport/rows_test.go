@@ -84,6 +84,9 @@ func TestRows(t *testing.T) {
 	number := Options{Types: map[string]string{"n": "number"}}
 	checkRows(t, []rowsCase{
 		{"id,n\n1,2\n", Options{Key: "id"}, `["1",{"id":"1","n":"2"}]`},
+		{"Due At,Free Text\n5,x\n", withParams("row {due_at?: integer}"), `[{"due_at":5,"Free Text":"x"}]`},
+		{"Due At,DUE_AT\nx,5\n", withParams("row {due_at?: integer}"), `[{"Due At":"x","due_at":5}]`},
+		{"Due At\nx\n", withParams(`row {due_at?: integer, ["Due At"]: string}`), `[{"Due At":"x"}]`},
 		{"name\nann\nsmith, bob\n", Options{}, `[{"name":"ann"}] ! line 3: cell 2`},
 		{"Users\n\nid\n1\n", Options{Key: "id"}, `["1",{"id":"1"}]`},
 		{"Users\n\nid\n1\n", Options{}, "! line 1 may be a title"},
