@@ -13,7 +13,8 @@ import (
 )
 
 // On random rows with missing fields and on empty tables, a query has the result of Python's sqlite3, which knows
-// the columns. It may be refused only for a field that no row has, or one that needs the name of its empty table.
+// the columns. It may be refused only for a field that no row has, or one that needs the name of its empty table,
+// or for comparing numbers with text.
 func TestAgreesWithPython(t *testing.T) {
 	effort.Integration(t)
 	if _, err := exec.LookPath("python3"); err != nil {
@@ -25,6 +26,7 @@ func TestAgreesWithPython(t *testing.T) {
 	var trials []struct {
 		Lua     string
 		Absent  []string
+		Mixed   []string
 		Results map[string][]string
 	}
 	f.must(json.Unmarshal(out, &trials))
@@ -39,10 +41,12 @@ func TestAgreesWithPython(t *testing.T) {
 			switch {
 			case failed && slices.ContainsFunc(trial.Absent, blames), strings.Contains(got, "which is empty"):
 				refused++
+			case strings.Contains(got, "can't compare") && slices.Contains(trial.Mixed, text):
+				refused++
 			case !failed && slices.Equal(f.rows, want):
 				agreed++
 			default:
-				t.Fatalf("seed %d: %s\n got %s\nwant %q\n%s", seed, text, got, want, trial.Lua)
+				t.Fatalf("trial %d: %s\n got %s\nwant %q\n%s", seed, text, got, want, trial.Lua)
 			}
 		}
 	}

@@ -2,6 +2,7 @@
 
 import json
 import random
+import re
 import sqlite3
 import sys
 
@@ -60,7 +61,35 @@ def trial(seed: int) -> dict[str, object]:
         rows = db.execute(query.replace("/ 4", "/ 4.0"))
         results[query] = sorted(",".join(map(cell, values)) for values in rows)
     db.close()
-    return {"lua": "\n".join(lua), "absent": absent, "results": results}
+    mixed = [query for query in QUERIES if re.search(r"\(id|id (=|in|not)", query)]
+    return {"lua": "\n".join(lua), "absent": absent, "mixed": mixed, "results": results}
 
 
-print(json.dumps([trial(seed) for seed in range(int(sys.argv[1]))]))
+def typed_trial(seed: int) -> dict[str, object]:
+    """Uses declared types, by which SQLite converts the other side of a comparison."""
+    rng = random.Random(seed)
+    db = sqlite3.connect(":memory:")
+    db.execute("attach ':memory:' as club")
+    db.execute("create table club.loans (_key, id integer, due real, card text, price text)")
+    lua = ["club.loans = {}"]
+    for key in range(1, 7):
+        row = [key, rng.randint(5, 12), rng.choice([1.5, 4e9]), str(rng.randint(5, 12)), rng.choice(["9.00", "89.5"])]
+        db.execute("insert into club.loans values (?, ?, ?, ?, ?)", row)
+        lua.append("club.loans[{}] = {{id = {}, due = {}, card = {}, price = {}}}".format(*map(cell, row)))
+    numbers = ["a.id", "a.due", "b.id", "7", "9.0", "unixepoch()", "b.id + 1", "(select max(id) from club.loans)"]
+    texts = ["a.card", "a.price", "b.card", "'7'", "'009'", "strftime('%s', 'now')", "date('now')"]
+    forms = ["{} = {}", "{} <> {}", "{} < {}", "{} >= {}", "{} is {}", "{} not in ({})", "{0} between {1} and {1}"]
+    results = {}
+    mixed = []
+    for _ in range(12):
+        left, right = rng.sample(numbers + texts, 2)
+        source = rng.choice(["club.loans", "(select * from club.loans)"])
+        query = f"select count(*) from club.loans a, {source} b where " + rng.choice(forms).format(left, right)
+        results[query] = [cell(db.execute(query).fetchone()[0])]
+        if (left in numbers) != (right in numbers):
+            mixed.append(query)
+    db.close()
+    return {"lua": "\n".join(lua), "mixed": mixed, "results": results}
+
+
+print(json.dumps([make(seed) for seed in range(int(sys.argv[1])) for make in (trial, typed_trial)]))

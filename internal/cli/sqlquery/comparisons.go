@@ -1,0 +1,217 @@
+package sqlquery
+
+// This file finds the comparisons in the text of a query.
+
+// A comparison has two operands. IN, BETWEEN and CASE make one for each of their values.
+type comparison struct {
+	left, right operand
+	operator    string // "=", "<>" or a test of order
+	using       bool   // both operands are a name in the USING of a join
+}
+
+func (c comparison) isOrdered() bool { return c.operator != "=" && c.operator != "<>" }
+
+// An operand is an expression that has no comparison, AND or OR outside of parentheses.
+type operand struct {
+	text  tokens
+	scope *scope
+}
+
+var (
+	// openers are the tokens after which a comparison may begin.
+	openers    = []string{"select", "distinct", "all", "where", "on", "having", "by", "and", "or", "not", "case", "when", "then", "else", "(", ","}
+	arithmetic = []string{"+", "-", "*", "/", "%", "&", "|", "<<", ">>"}
+	orderings  = []string{"<", "<=", ">", ">="}
+)
+
+// comparisonsOf returns the comparisons of a statement and of its subqueries.
+func comparisonsOf(statement tokens, outer *scope) (found []comparison) {
+	with := statement[:statement.find("select", "values")]
+	found = (&scope{outer: outer, with: with}).comparisonsIn(with)
+	for _, arm := range statement.skip(len(with)).split(compounds...) {
+		if arm.at(0).is("all") {
+			arm = arm.skip(1)
+		}
+		s := newScope(outer, with, arm)
+		found = append(found, s.comparisonsIn(arm)...)
+		for i, item := range s.from {
+			earlier := &scope{outer: outer, with: with, from: s.from[:i]}
+			joined := &scope{outer: outer, with: with, from: s.from[i : i+1]}
+			for _, name := range item.using {
+				found = append(found, comparison{left: operand{name, earlier}, right: operand{name, joined}, operator: "=", using: true})
+			}
+		}
+	}
+	return found
+}
+
+func (s *scope) comparisonsIn(ts tokens) (found []comparison) {
+	for i := 0; i < len(ts); i++ {
+		if ts.at(i-1).is(openers...) && !ts.at(i-2).is("is") {
+			found = append(found, s.comparisonsAt(ts[i:])...)
+		}
+		if ts[i].is("case") {
+			found = append(found, s.comparisonsOfCase(ts[i+1:])...)
+		}
+		if ts[i].is("(") && ts.at(i+1).beginsSelect() {
+			subquery := ts.inside(i)
+			found = append(found, comparisonsOf(subquery, s)...)
+			i += len(subquery)
+		}
+	}
+	return found
+}
+
+// comparisonsAt returns the comparisons whose left operand begins the tokens.
+func (s *scope) comparisonsAt(ts tokens) []comparison {
+	left, rest := ts.cutOperand()
+	equality := "="
+	if rest.at(0).is("not") {
+		equality = "<>"
+		rest = rest.skip(1)
+	}
+	operator := rest.at(0)
+	rest = rest.skip(1)
+	switch {
+	case operator.is("=", "=="):
+		return s.compare(left, "=", rest)
+	case operator.is("<>", "!="):
+		return s.compare(left, "<>", rest)
+	case operator.is(orderings...):
+		return s.compare(left, operator.text, rest)
+	case operator.is("is"):
+		return s.comparisonsOfIs(left, rest)
+	case operator.is("between"):
+		return append(s.compare(left, ">=", rest), s.compare(left, "<=", rest.skip(rest.find("and")+1))...)
+	case operator.is("in") && rest.at(0).is("("):
+		if rest.at(1).beginsSelect() {
+			return s.compare(left, equality, rest)
+		}
+		return s.compare(left, equality, rest.inside(0).split(",")...)
+	}
+	return nil
+}
+
+// comparisonsOfIs is given the tokens after IS.
+func (s *scope) comparisonsOfIs(left, rest tokens) []comparison {
+	negated := rest.at(0).is("not")
+	if negated {
+		rest = rest.skip(1)
+	}
+	if rest.at(0).is("distinct") {
+		negated = !negated
+		rest = rest.skip(2)
+	}
+	switch {
+	case rest.at(0).is("true", "false"): // this converts text
+		return nil
+	case negated:
+		return s.compare(left, "<>", rest)
+	}
+	return s.compare(left, "=", rest)
+}
+
+// comparisonsOfCase is given the tokens after CASE.
+func (s *scope) comparisonsOfCase(ts tokens) (found []comparison) {
+	subject, rest := ts.cutOperand()
+	if subject == nil || !rest.at(0).is("when") {
+		return nil
+	}
+	depth := 0
+	for i, t := range rest.outermost() {
+		switch {
+		case t.is("case"):
+			depth++
+		case t.is("end") && depth == 0:
+			return found
+		case t.is("end"):
+			depth--
+		case t.is("when") && depth == 0:
+			found = append(found, s.compare(subject, "=", rest[i+1:])...)
+		}
+	}
+	return found
+}
+
+// compare pairs an operand with the one at the start of each of the others.
+func (s *scope) compare(left tokens, operator string, others ...tokens) (found []comparison) {
+	for _, other := range others {
+		right, rest := other.cutOperand()
+		continues := rest.at(0).is(orderings...) || rest.at(0).is("=", "==", "<>", "!=", "is", "in", "like", "between", "not")
+		if left != nil && right != nil && !continues {
+			found = append(found, comparison{left: operand{left, s}, right: operand{right, s}, operator: operator})
+		}
+	}
+	return found
+}
+
+// cutOperand splits the tokens after their first operand. It returns nothing if they begin with none.
+func (ts tokens) cutOperand() (first, rest tokens) {
+	for i := 0; ; i++ {
+		for ts.at(i).is("+", "-", "~", ".") {
+			i++
+		}
+		if i >= len(ts) || !ts[i].beginsTerm() {
+			return nil, nil
+		}
+		isCall := ts[i].isName() && ts.at(i+1).is("(")
+		isBlob := ts[i].is("x") && ts.at(i+1).kind == stringToken
+		if isCall || isBlob {
+			i++
+		}
+		i = ts.after(i)
+		if next := ts.at(i); !next.is(arithmetic...) && !next.is(".", "||", "->", "->>", "collate") {
+			return ts[:i], ts[i:]
+		}
+	}
+}
+
+func (t token) beginsTerm() bool {
+	switch t.kind {
+	case otherToken:
+		return t.is("(") || continuesWord(rune(t.text[0]))
+	case wordToken:
+		return !t.is(keywords...) || t.is("cast", "current_date", "current_time", "current_timestamp")
+	}
+	return true
+}
+
+// isCall reports whether the tokens are a call of one of the functions.
+func (ts tokens) isCall(functions ...string) bool {
+	return ts.at(0).is(functions...) && ts.skip(1).isEnclosed()
+}
+
+// isNumeric reports whether an operand is a number or NULL, whatever it reads.
+func (ts tokens) isNumeric() bool {
+	for i, t := range ts.outermost() {
+		if i > 0 && t.is(arithmetic...) && !ts[i-1].is("||", "->", "->>") {
+			return true
+		}
+	}
+	return ts.isCall("count", "sum", "total", "avg", "median", "round", "unixepoch")
+}
+
+// unwrapped returns the part of an operand that supplies its values. That of (select max(x) from t) is x.
+func (o operand) unwrapped() operand {
+	switch {
+	case o.text.isCall("min", "max") && len(o.text.inside(1).split(",")) == 1:
+		return operand{o.text.inside(1), o.scope}.unwrapped()
+	case !o.text.isEnclosed():
+		return o
+	}
+	inner := o.text.inside(0)
+	if !inner.at(0).is("select") {
+		if first, rest := inner.cutOperand(); first != nil && len(rest) == 0 {
+			return operand{inner, o.scope}.unwrapped()
+		}
+		return o
+	}
+	s := newScope(o.scope, nil, inner)
+	if len(s.results) != 1 || len(inner.split(compounds...)) > 1 {
+		return o
+	}
+	if result, _ := s.results[0].cutAlias(); result != nil {
+		return operand{result, s}.unwrapped()
+	}
+	return o
+}
