@@ -41,6 +41,7 @@ var failing = []struct{ line, message string }{
 	{`function X.replicated:m() return string.trim("") end`, "unknown name 'string.trim'"},
 	{`function X.replicated:m() http.get("") end`, "unknown name 'http'"},
 	{`function X.replicated:m() return os.time() end`, "os.time: not available in replicated code"},
+	{`function X.replicated:m() return os.date() end`, "os.date: not available in replicated code; use format or date of the module syncsh.time"},
 	{`function X.replicated:m() return string.pack("i", 1) end`, "string.pack: not available in replicated code"},
 	{`function X.replicated:m() return utf8.len("") end`, "utf8: not a global"},
 	{`function X.replicated:m() require("other") end`, "require: call it at the top"},
