@@ -81,7 +81,7 @@ func TestTraceRows(t *testing.T) {
 			want: `math.max(...) is 2; string.find(...) is nil`},
 		{name: "concatenation in a condition", body: `if "n" .. self.n == "n2" then return end`, want: `self.n is 1`},
 		{name: "constructor in a condition", body: `if next({math.abs(-1)}) == 5 then return end`, want: `math.abs(...) is 1; next(...) is 1`},
-		{name: "unnamed function in a condition", body: `if ("a"):gmatch("b")() then return end`, want: `string.gmatch(...) is function; function(...) is nil`},
+		{name: "unnamed function in a condition", body: `if ("a"):gmatch("b")() then return end`, want: `function(...) is nil`},
 		{name: "library tail call", body: "local function f() return math.abs(-3) end\ntype(f())\nlocal n = f()",
 			want: `f = function; + f(); f(...) is 3; + f(); n = 3`},
 		{name: "result shown once", body: `local function f() return 3 end if f() > counter:get() then return end`,

@@ -21,7 +21,7 @@ const (
 	smallRows = 50
 	// productSteps is how many of SQLite's instructions a plan that pairs unrelated rows may run, for each value that
 	// would be indexed. Indexing then adds only a fraction to the time that has already passed.
-	productSteps = 100
+	productSteps = 40
 	// nestedSteps is the same for any other join of three tables, which indexes seldom help.
 	nestedSteps = 1000
 	// checkSteps is the number of instructions after which the library looks at its context.
