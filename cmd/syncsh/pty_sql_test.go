@@ -34,6 +34,7 @@ func TestTerminalSQL(t *testing.T) {
 	p.enterLine("", "1830\n")
 	complete(`select * from "@kv".`, `"@kv".data`)
 	p.enterLine(";", ".page shows more")
+	p.enterLine("select hex(zeroblob(150)) a, hex(zeroblob(150)) || 'end' _key;", "00end", "(1 row; .page shows more)")
 	p.enterLine("with", "put .sql on a line before")
 	p.enterLine("update kv.data set weight = 1;", "SQL can only select")
 	p.exitREPL(cmd)
