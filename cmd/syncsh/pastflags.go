@@ -6,8 +6,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/syncsh/syncsh/internal/cli/interrupt"
 	"github.com/syncsh/syncsh/internal/cli/past"
 	"github.com/syncsh/syncsh/internal/cli/repl"
+	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/diag"
 )
 
@@ -40,22 +42,36 @@ func addPastFlags(cmd *cobra.Command) *pastFlags {
 // with opens the history, calls the run function, and prints any caveats about the result.
 // It fails if a replay did not match a snapshot.
 func (f *pastFlags) with(ctx context.Context, run func(ctx context.Context, p *past.History) error) error {
+	return repl.Interruptible(ctx, func(ctx context.Context) error {
+		return f.openAndRun(ctx, newBar(f.json), run)
+	})
+}
+
+// withComparison is like with, but doesn't wait for run after Ctrl-C. Comparing large states takes
+// minutes, and changes nothing.
+func (f *pastFlags) withComparison(ctx context.Context, run func(ctx context.Context, p *past.History) error) error {
+	return repl.Interruptible(ctx, func(ctx context.Context) error {
+		bar := newBar(f.json)
+		defer bar.Clear()
+		return asInterrupted(ctx, interrupt.Await(ctx, func() error { return f.openAndRun(ctx, bar, run) }))
+	})
+}
+
+func (f *pastFlags) openAndRun(ctx context.Context, bar *tty.Bar, run func(ctx context.Context, p *past.History) error) error {
 	if f.data == "" {
 		return usage("--data is required: specify a node's data directory")
 	}
 	past.SpareMemory()
-	return repl.Interruptible(ctx, func(ctx context.Context) error {
-		p, err := past.Open(f.data, newBar(f.json))
-		if err != nil {
-			return err
-		}
-		defer p.Bar.Clear()
-		err = run(ctx, p)
-		p.Bar.Clear()
-		p.PrintDoubts(*f.policy)
-		if errors.Is(err, context.Canceled) {
-			return asInterrupted(ctx, err)
-		}
-		return exitStatus(!p.Inexact, past.Error(err))
-	})
+	p, err := past.Open(f.data, bar)
+	if err != nil {
+		return err
+	}
+	defer p.Bar.Clear()
+	err = run(ctx, p)
+	p.Bar.Clear()
+	p.PrintDoubts(*f.policy)
+	if errors.Is(err, context.Canceled) {
+		return asInterrupted(ctx, err)
+	}
+	return exitStatus(!p.Inexact, past.Error(err))
 }

@@ -134,8 +134,9 @@ func (u *run) replayTo(ctx context.Context, at hold.Position) error {
 			if err := u.replay.Apply(e); err != nil {
 				return err
 			}
+			err := u.guard.check() // collecting a large heap may take longer than lagMax
 			advanced = time.Now()
-			return u.guard.check()
+			return err
 		})
 		switch {
 		case err != nil:

@@ -1,6 +1,7 @@
 package undo
 
 import (
+	"cmp"
 	"fmt"
 	"runtime/debug"
 	"sync"
@@ -27,6 +28,7 @@ const (
 // It is safe for concurrent use, since a snapshot is read on another goroutine.
 type memoryGuard struct {
 	free, spare func() int64
+	interrupted func() error // every long step consults the guard, so it also ends them after Ctrl-C
 
 	mu      sync.Mutex
 	checked time.Time // the last call of free
@@ -39,6 +41,7 @@ type memoryGuard struct {
 func (g *memoryGuard) require(bytes int64) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	g.err = cmp.Or(g.err, g.interrupted())
 	if g.err != nil || (bytes == 0 && time.Since(g.checked) < checkEvery) {
 		return g.err
 	}
@@ -59,6 +62,7 @@ func (g *memoryGuard) check() error { return g.require(0) }
 func (g *memoryGuard) afford(bytes int64) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	g.err = cmp.Or(g.err, g.interrupted())
 	if g.err != nil || (bytes == 0 && time.Since(g.spared) < checkEvery) {
 		return g.err
 	}

@@ -57,7 +57,7 @@ func TestGuardCollectsBeforeItRefuses(t *testing.T) {
 	for name, ask := range map[string]func(*memoryGuard, int64) error{"replay": (*memoryGuard).require, "repair": (*memoryGuard).afford} {
 		before := collections()
 		room := func() int64 { return int64(collections()-before) << 30 }
-		g := memoryGuard{free: room, spare: room}
+		g := memoryGuard{free: room, spare: room, interrupted: t.Context().Err}
 		for range 2 {
 			if err := ask(&g, 100<<20); err != nil {
 				t.Error(err)

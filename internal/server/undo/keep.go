@@ -45,7 +45,7 @@ func (r *Replay) copyReal(p path) error {
 		if !exists || !wouldExist {
 			return nil
 		}
-		above, keys = p, slices.Collect(differingKeys(real, ideal))
+		above, keys = p, differingKeys(real, ideal)
 	}
 	return r.ideal.Edit(func(store *state.Store) error {
 		table, ok := state.TableOf(valueAt(r.ideal, above))
