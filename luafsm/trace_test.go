@@ -237,3 +237,29 @@ func TestTraceBorrowsWhatItHolds(t *testing.T) {
 		runtime.KeepAlive(r)
 	}
 }
+
+// A trace is worth retrying only if it was refused memory that the node is sure to have.
+func TestOversizedTraceIsNotRetried(t *testing.T) {
+	const limit = 2 << 20
+	const writes = "for _, row in ipairs(self.cart) do row.n = 0 end"
+	for _, body := range []string{writes, "local s = ('x'):rep(1500000) " + writes} {
+		r := newTraceRig(t, body)
+		r.mustExec("for i = 1, 10000 do t.cart[i] = {n = i} end")
+		r.set("call_bytes", limit)
+		v := r.m.Publish()
+		for room, want := range map[int]command.Code{0: command.CodeOverloaded, limit: command.CodeBudget, 100 * limit: command.CodeOK} {
+			lent := 0
+			q := &Querier{Lend: func(n int) error {
+				if lent+n > room {
+					return errTraceMemory
+				}
+				lent += n
+				return nil
+			}}
+			if got := decodeResult(t, q.Query(v, command.AppendTrace(nil, usualTrace, explainRun), nil)); got.Code != want {
+				t.Errorf("%s, with %d bytes: got %.100s, want %v", body, room, show(got), want)
+			}
+		}
+		v.Release()
+	}
+}
