@@ -116,3 +116,27 @@ func TestCopyIsNotDeletedInVain(t *testing.T) {
 	wantErr(t, d.Reserve(), ErrNoSpace)
 	must(t, c.verify())
 }
+
+func TestPruningHelpsOnlyIfItMakesRoom(t *testing.T) {
+	k, fs := memberWithHistory(t)
+	before := k.allFiles()
+	const free = 1 << 20
+	fs.SetSpace(free)
+	history := k.d.prunableBytes()
+	for name, c := range map[string]struct {
+		err  error
+		size int64
+		want bool
+	}{
+		"part of the history is enough": {syscall.ENOSPC, free + history/2, true},
+		"the log took the space":        {errCopyDeleted, free + history/2, true},
+		"all of it is too little":       {syscall.ENOSPC, free + history, false},
+		"the free space is overstated":  {syscall.ENOSPC, 2 * history, false},
+		"another error":                 {syscall.EIO, 1, false},
+	} {
+		if got := k.d.PruningHelps(c.err, copyMeta, noise(c.size)); got != c.want {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
+		}
+	}
+	k.wantFiles(before)
+}

@@ -2,14 +2,17 @@ package node
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/test/memnet"
 	"github.com/syncsh/syncsh/persist"
 )
@@ -90,5 +93,80 @@ func TestSnapshotStopsACopy(t *testing.T) {
 		defer raw.Close()
 		time.Sleep(2 * time.Second)
 		wantSnapshotFiles(t, n, 1, 0)
+	})
+}
+
+// On a full disk, the history gives way only to a scheduled backup, and only if that then fits.
+func TestBackupBesideAFullHistory(t *testing.T) {
+	for name, fits := range map[string]bool{"a small state": true, "a state larger than the history": false} {
+		memnet.Run(t, name, func(t *testing.T) {
+			must := func(_ any, err error) {
+				t.Helper()
+				if err != nil {
+					t.Fatal(err)
+				}
+			}
+			fs := persist.NewMemFS()
+			cfg := Config{Data: "data", FS: fs, History: persist.History{Age: time.Hour}}
+			cfg.SetSegmentBytes(1 << 20)
+			n, cl := startTallyNode(t, cfg)
+			_, _, err := cl.Deploy(t.Context(), []client.Script{{Name: "box.lua", Source: `local B = object "box" function B.replicated:put(v) self.v = v end`}})
+			must(nil, err)
+			put := func(bytes int) {
+				var text strings.Builder
+				for text.Len() < bytes {
+					text.WriteString(rand.Text())
+				}
+				must(cl.Call(t.Context(), "box", "put", text.String()))
+			}
+			history := func() []string {
+				synctest.Wait()
+				names, err := fs.List(filepath.Join(cfg.Data, persist.HistoryDir))
+				must(nil, err)
+				return names
+			}
+			for range 5 {
+				put(5000)
+				must(cl.Snapshot(t.Context()))
+			}
+			put(1)
+			if !fits {
+				put(100_000)
+			}
+			before := history()
+			fs.SetSpace(0)
+			if _, err := cl.Backup(t.Context(), failingFile{}, nil); err == nil || !slices.Equal(history(), before) {
+				t.Fatalf("a manual backup ends with %v and the history %v, want an error and %v", err, history(), before)
+			}
+			raw, err := n.OpenBackup(t.Context())
+			if err == nil {
+				raw.Close()
+			}
+			if pruned := !slices.Contains(history(), before[0]); (err == nil) != fits || pruned != fits {
+				t.Errorf("a scheduled backup ends with %v, and turns the history %v into %v", err, before, history())
+			}
+		})
+	}
+}
+
+// Downloads keep their places while their client is connected. Afterwards, only as many as necessary give way.
+func TestKilledDownloadsGiveWay(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		n, cl := startTallyNode(t, Config{Data: t.TempDir()})
+		killed := dial(t, n)
+		for range backupsMax {
+			if _, err := killed.Backup(t.Context(), failingFile{os.ErrClosed}, nil); !errors.Is(err, os.ErrClosed) {
+				t.Errorf("got %v, want an abandoned download", err)
+			}
+		}
+		if _, ok := n.backups.add(nil, nil); ok {
+			t.Fatal("a further backup has displaced that of a connected client")
+		}
+		killed.Close()
+		time.Sleep(time.Second)
+		if _, err := cl.Backup(t.Context(), failingFile{}, nil); err != nil {
+			t.Error(err)
+		}
+		wantSnapshotFiles(t, n, 0, backupsMax-1)
 	})
 }

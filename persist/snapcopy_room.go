@@ -1,0 +1,55 @@
+package persist
+
+import (
+	"errors"
+	"io"
+
+	"github.com/syncsh/syncsh/raft"
+)
+
+// PruningHelps reports whether WriteCopy, which has failed with copyErr, lacked only space that the history
+// takes. A snapshot with that content would then fit. It runs dump to learn the size, and changes no file.
+func (d *Dir) PruningHelps(copyErr error, meta raft.SnapshotMeta, dump func(io.Writer) error) bool {
+	if !isAny(copyErr, diskFullErrors) && !errors.Is(copyErr, errCopyDeleted) {
+		return false
+	}
+	prunable := d.prunableBytes()
+	free, err := d.fs.Free(d.path)
+	if prunable == 0 || err != nil {
+		return false
+	}
+	measured, err := writeCopyTo(discardingFile{room: max(free, 0) + prunable}, meta, dump)
+	if err != nil {
+		return false
+	}
+	// If the copy should have fitted, the free space can't be relied on, as under a disk quota.
+	size := int64(measured.Bytes)
+	return size > free || size <= prunable
+}
+
+// prunableBytes returns the most that shrinkHistory can remove.
+func (d *Dir) prunableBytes() int64 {
+	d.trimming.Lock()
+	defer d.trimming.Unlock()
+	p, names, err := d.history()
+	if err != nil {
+		return 0
+	}
+	_, bytes := p.parts(names)
+	return bytes
+}
+
+// A discardingFile stores nothing, and fails writes beyond its room. It supports only what writeCopyTo uses.
+type discardingFile struct {
+	File
+	room int64
+}
+
+func (f discardingFile) WriteAt(p []byte, offset int64) (int, error) {
+	if offset+int64(len(p)) > f.room {
+		return 0, ErrNoSpace
+	}
+	return len(p), nil
+}
+
+func (discardingFile) Sync() error { return nil }
