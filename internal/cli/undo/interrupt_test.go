@@ -3,7 +3,6 @@ package undo
 import (
 	"context"
 	"errors"
-	"math"
 	"testing"
 	"time"
 )
@@ -28,10 +27,9 @@ func TestLongSteps(t *testing.T) {
 			ctx := s.t.Context()
 			u := newRun(ctx, s.client, s.options(s.exec(`bank.x = 1`)))
 			s.must(u.startReplay(ctx))
-			time.Sleep(checkEvery)
-			u.guard.free = func() int64 {
+			u.guard.interrupted = func() error { // unlike free, it is part of every check
 				time.Sleep(2 * lagMax)
-				return math.MaxInt64
+				return nil
 			}
 			s.must(u.catchUp(ctx))
 		}},
