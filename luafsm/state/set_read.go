@@ -1,0 +1,147 @@
+package state
+
+import (
+	"strings"
+
+	lua "github.com/yuin/gopher-lua"
+)
+
+// This file searches and walks the tree of set.go.
+
+// kidFor returns the last child that starts at or before k, or else the first.
+func (n *setNode) kidFor(k string) int {
+	lo, hi := 1, len(n.kids)
+	for lo < hi {
+		if m := int(uint(lo+hi) >> 1); n.kids[m].first <= k {
+			lo = m + 1
+		} else {
+			hi = m
+		}
+	}
+	return lo - 1
+}
+
+// kidAt returns the child with the key that has i keys before it, and the number of those within that child.
+func (n *setNode) kidAt(i int) (kid, within int) {
+	for ; i >= n.kids[kid].count; kid++ {
+		i -= n.kids[kid].count
+	}
+	return kid, i
+}
+
+// leafAt is like kidAt, for a leaf.
+func (n *setNode) leafAt(i int) (leaf *setNode, within int) {
+	for n.kids != nil {
+		kid, rest := n.kidAt(i)
+		n = &n.kids[kid]
+		i = rest
+	}
+	return n, i
+}
+
+// rank returns the number of keys less than k, and whether k is present.
+func (n *setNode) rank(k key) (before int, found bool) {
+	if k.isRef() {
+		return n.count, false
+	}
+	for n.kids != nil {
+		i := n.kidFor(k.s)
+		before += membersOf(n.kids[:i])
+		n = &n.kids[i]
+	}
+	p, found := n.find(k.s) // any other key has the text "", and so comes first
+	return before + p.i, found && k.isString()
+}
+
+// before is content.before for a set.
+func (n *setNode) before(k key, inclusive bool) int {
+	count, found := n.rank(k)
+	if found && inclusive {
+		count++
+	}
+	return count
+}
+
+// nextMember is cursor.next for a dense content. With inclusive, a new cursor may find u.at itself.
+func (u *cursor) nextMember(c *content, inclusive bool) item {
+	step := 1
+	if u.reverse {
+		step = -1
+	}
+	if u.of != c.layout || u.edits != c.edits {
+		*u = cursor{at: u.at, skip: u.skip, reverse: u.reverse, of: c.layout, edits: c.edits}
+		if u.reverse {
+			u.pos = c.set.before(u.at, inclusive) - 1
+		} else {
+			u.pos = c.set.before(u.at, !inclusive)
+		}
+	}
+	if u.pos < 0 || u.pos >= c.set.count {
+		return item{}
+	}
+	if u.members == nil || u.item < 0 || u.item >= u.members.count {
+		u.members, u.item = c.set.leafAt(u.pos)
+	}
+	u.at = stringKey(u.members.key(u.item))
+	u.pos += step
+	u.item += step
+	return item{u.at, lua.LTrue}
+}
+
+// each visits the keys in order, until visit returns false. They are borrowed: see keepable. n may be nil.
+func (n *setNode) each(visit func(string) bool) {
+	if n != nil {
+		n.walk(make([]byte, inlineMax), visit)
+	}
+}
+
+func (n *setNode) walk(text []byte, visit func(string) bool) bool {
+	for i := range n.kids {
+		if !n.kids[i].walk(text, visit) {
+			return false
+		}
+	}
+	if n.kids != nil {
+		return true
+	}
+	copy(text, n.first)
+	more := visit(n.first)
+	for i, at := 1, n.tailAt(1); more && i < n.count; i++ {
+		shared, tail := n.lengths(i)
+		at += copy(text[shared:], n.data[at:at+tail])
+		more = visit(borrow(text[:shared+tail]))
+	}
+	return more
+}
+
+// eachLength visits the lengths of the keys, which is all that sizes depend on.
+func (n *setNode) eachLength(visit func(int)) {
+	for i := range n.kids {
+		n.kids[i].eachLength(visit)
+	}
+	if n.kids != nil {
+		return
+	}
+	visit(len(n.first))
+	for i := 1; i < n.count; i++ {
+		shared, tail := n.lengths(i)
+		visit(shared + tail)
+	}
+}
+
+// keepable returns a key that stays valid, given one that is borrowed if it is short.
+func keepable(k string) string {
+	if len(k) > inlineMax {
+		return k
+	}
+	return strings.Clone(k)
+}
+
+// PartOfMember returns a part of a key that was read from a set. The key may be a copy, for whose memory no query is charged,
+// so the part keeps at most longMin other bytes of it alive.
+func PartOfMember(member, part string) string {
+	if len(member) <= inlineMax && len(member)-len(part) > longMin {
+		return strings.Clone(part)
+	}
+	return part
+}
