@@ -34,6 +34,28 @@ var sweepShapes = map[string]sweepShape{
 	"deep":    {namedKey, `{{{{{n = i}}}}}`, `r[1][1][1][1].n = 0.5`, ``},
 	"orders":  {namedKey, `{n = i, lines = {{sku = "a", n = 1}, {sku = "b", n = 2}}, tags = {}}`, `r.lines[1].n = 5 r.lines[2].n = 5`, ``},
 	"indexed": {namedKey, `{n = i, g = i % 100}`, `r.n = -r.n r.g = 100`, `indexes = {rows = {by_n = {"n"}, by_g = {"g"}}}`},
+
+	// These fill most of the quota with index entries. An update changes entries all over the indexes.
+	"short":  {`i`, `fields(mix, i)`, `rows[k] = fields(mix, 1e6 + left)`, pairIndexes(12, false)},
+	"uuids":  {`uuid(i)`, `fields(uuid, i)`, `rows[k] = fields(uuid, 1e6 + left)`, pairIndexes(8, false)},
+	"unique": {`uuid(i)`, `fields(uuid, i)`, `rows[k] = fields(uuid, 1e6 + left)`, pairIndexes(8, true)},
+	"lists":  {`i`, `{tags = tags(i)}`, `r.tags = tags(1e6 + left)`, `indexes = {rows = {by_tag = {"tags[]"}}}`},
+}
+
+// scatteredValues defines the functions that the shapes use.
+const scatteredValues = `local function mix(n) return n * 1234577 % 4294967291 * 77773 % 4294967291 end
+local function uuid(n) return string.format("%08x-0000-4000-8000-%012x", mix(n), n) end
+local function fields(f, n) return {a = f(4 * n), b = f(4 * n + 1), c = f(4 * n + 2), d = f(4 * n + 3)} end
+local function tags(n) local t = {} for j = 1, 20 do t[j] = mix(20 * n + j) end return t end
+`
+
+// pairIndexes declares up to 12 indexes, each on two of the fields a to d.
+func pairIndexes(count int, unique bool) string {
+	var indexes []string
+	for _, pair := range strings.Fields("ab ba cd dc ac bd ca db ad bc cb da")[:count] {
+		indexes = append(indexes, fmt.Sprintf(`%s = {"%c", "%c", unique = %t}`, pair, pair[0], pair[1], unique))
+	}
+	return "indexes = {rows = {" + strings.Join(indexes, ", ") + "}}"
 }
 
 // instanceShapes have instances in place of records. These are the options of their prototype.
@@ -47,7 +69,7 @@ var (
 	sweepFills = []string{"unpacked", "low", "full"}
 	// The settings are the defaults, allow any number of instructions, or also have the highest advised call_bytes.
 	sweepBudgets = []string{"default", "long", "large"}
-	sweepWays    = []string{"call", "exec", "error", "timer", "mirror", "dry", "trace", "both", "migrate", "steps", "plan"}
+	sweepWays    = []string{"call", "exec", "error", "timer", "mirror", "dry", "trace", "both", "snapshot", "migrate", "steps", "plan"}
 )
 
 // eachRecord runs a statement for the first n records.
@@ -73,6 +95,7 @@ var sweepOperations = map[string]string{
 	"copy":    `local t = {} ` + eachRecord(`t[k] = copy(r)`) + `self.rows = t`,
 	"copies":  `local t = {} for i = 1, 100 do t[i] = rows end copy(t)`,
 	"add":     `for i = 5e6, 5e6 + n do rows[KEY] = VALUE end`,
+	"lookups": `for i = 5e6, 5e6 + n do rows[KEY] = VALUE table.with_index(self, "ab"):count() end`,
 	"count":   countTo,
 	"shift":   `table.remove(rows, 1) ` + countTo,
 	"strings": holdStrings + eachRecord(`UPDATE`) + `f()`,
@@ -98,6 +121,8 @@ var sweepWorst = []string{
 	"tiny/unpacked/default/archive/migrate",
 	"tiny/unpacked/default/move/both",
 	"tiny/unpacked/large/events/exec",
+	"unique/full/large/update/migrate",
+	"unique/full/large/wipe/undo",
 	"wide/unpacked/large/wipe/undo",
 }
 
@@ -118,11 +143,13 @@ func allSweepRows() (rows []sweepRow) {
 	records := slices.Sorted(maps.Keys(sweepShapes))
 	cross(records, sweepFills, slices.Sorted(maps.Keys(sweepOperations)), sweepWays)
 	cross(records, sweepFills, []string{"update", "delete", "wipe"}, []string{"undo", "load"})
+	cross([]string{"indexed", "lists", "short", "unique", "uuids"}, []string{"full"}, []string{"indexes"}, []string{"build", "drop"})
 	instances := slices.Sorted(maps.Keys(instanceShapes))
 	cross(instances, []string{"full"}, slices.Sorted(maps.Keys(instanceOperations)), []string{"migrate", "steps", "plan", "load"})
 	cross(instances, []string{"full"}, []string{"update"}, []string{"dry", "trace"})
 	return slices.DeleteFunc(rows, func(r sweepRow) bool {
-		return (r.operation == "shift" && r.shape != "list") || (r.operation == "halt" && r.way != "steps")
+		lacksIndex := r.operation == "lookups" && !strings.Contains(sweepShapes[r.shape].options, "ab =")
+		return lacksIndex || (r.operation == "shift" && r.shape != "list") || (r.operation == "halt" && r.way != "steps")
 	})
 }
 
@@ -147,5 +174,5 @@ function D.replicated:add(first, last) for i = first, last do self.rows[KEY] = V
 function D.replicated:run(n) local rows, bytes = self.rows, %d %s end
 function D.replicated:later(n) after(0, "run", n) end
 function D:migrate() self:run(%d) end`, options+shape.options, callBytes, sweepOperations[r.operation], n)
-	return strings.NewReplacer("KEY", shape.key, "VALUE", shape.value, "UPDATE", shape.update).Replace(source)
+	return scatteredValues + strings.NewReplacer("KEY", shape.key, "VALUE", shape.value, "UPDATE", shape.update).Replace(source)
 }

@@ -116,6 +116,8 @@ func (s *sweep) accepted() *regexp.Regexp {
 	switch {
 	case s.String() == "wide/unpacked/large/wipe/undo" && *sweepMiB >= 256: // about the largest that release 0.13 completes
 		return regexp.MustCompile(`^$`)
+	case s.operation == "indexes":
+		return regexp.MustCompile(`^$`)
 	case s.way == "trace":
 		return regexp.MustCompile(`budget|overloaded|timeout`)
 	case s.operation == "halt":
@@ -238,6 +240,10 @@ func (s *sweep) prepareWay() {
 		mirror, err := s.cl.Mirror(s.ctx, client.MirrorOptions{Object: "data"})
 		noError(s.t, err)
 		s.t.Cleanup(func() { mirror.Close() })
+	case "build": // it must leave a sixteenth of the quota free
+		for range s.records/12/sweepBatch + 1 {
+			noError(s.t, s.exec(fmt.Sprintf("local rows, n = data.rows, %d %s", sweepBatch, sweepOperations["delete"])))
+		}
 	case "load":
 		s.syncsh("backup", s.backupFile())
 		s.set("state_bytes", s.limits.Derived+1<<20) // for the load's own bookkeeping
@@ -277,6 +283,12 @@ func (s *sweep) attempt(n int) (err error) {
 		time.Sleep(150 * time.Millisecond) // a head start, so that the call finds the memory in use
 		err = s.exec(call)
 		preview.Wait()
+	case "snapshot":
+		err = s.besideSnapshot(func() error { return s.exec(call) })
+	case "build":
+		err = s.besideSnapshot(s.rebuildIndexes)
+	case "drop":
+		err = s.besideSnapshot(s.dropAndRefill)
 	case "migrate", "steps":
 		err = s.try("deploy", s.writeScript(2, n))
 	case "plan":
@@ -287,6 +299,45 @@ func (s *sweep) attempt(n int) (err error) {
 		err = s.undo(n)
 	}
 	return err
+}
+
+// besideSnapshot calls do while each node writes a snapshot, which keeps whatever do replaces.
+func (s *sweep) besideSnapshot(do func() error) error {
+	var snapshots sync.WaitGroup
+	defer snapshots.Wait()
+	for _, p := range s.nodes {
+		snapshots.Go(func() {
+			if err := s.try("snapshot", "-c", p.addr); err != nil {
+				s.t.Errorf("a snapshot failed: %v", err)
+			}
+		})
+	}
+	time.Sleep(150 * time.Millisecond) // a head start
+	return do()
+}
+
+// rebuildIndexes deploys the script without its indexes, and then with them.
+func (s *sweep) rebuildIndexes() error {
+	plain := strings.Replace(s.script(1, 0, s.callBytes), sweepShapes[s.shape].options, "", 1)
+	if _, _, err := s.cl.Deploy(s.ctx, []client.Script{{Name: "data.lua", Source: plain}}); err != nil {
+		return err
+	}
+	return s.try("deploy", s.writeScript(1, 0))
+}
+
+// dropAndRefill drops the object, and fills the quota again, which must hold as many records as before.
+func (s *sweep) dropAndRefill() error {
+	if err := s.try("drop", "--yes", "data"); err != nil {
+		return err
+	}
+	s.syncsh("deploy", s.writeScript(1, 0))
+	before := s.records
+	s.records = 0
+	s.fillState()
+	if s.records != before {
+		return fmt.Errorf("%d records fit after the drop, and %d before it", s.records, before)
+	}
+	return nil
 }
 
 func (s *sweep) runTimer(n int) error {
