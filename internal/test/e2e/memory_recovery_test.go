@@ -12,7 +12,8 @@ import (
 )
 
 // TestNodesThatDieAtEachStart follows that section of docs/TROUBLESHOOTING.md on three voters. A call_bytes far above
-// their memory lets a chunk kill them all, as doctor warns.
+// their memory lets a chunk kill them all, as doctor warns. The state fills over 75 % of the quota, so the default that
+// more memory has raised does not fall back.
 func TestNodesThatDieAtEachStart(t *testing.T) {
 	const small, large = 256, 1024 // MiB
 	c := newCluster(t, 3)
@@ -34,6 +35,7 @@ func TestNodesThatDieAtEachStart(t *testing.T) {
 	c.syncsh("deploy", "counter")
 	c.syncsh("call", "counter", "inc")
 	c.syncsh("settings", "call_bytes", fmt.Sprint(1<<30))
+	c.syncsh("exec", `local s = ("x"):rep(2^20) counter.ballast = {} for i = 1, 50 do counter.ballast[i] = s end`)
 	c.await("a warning from doctor", doctorWarns)
 
 	for _, p := range c.nodes {
@@ -66,6 +68,7 @@ func TestNodesThatDieAtEachStart(t *testing.T) {
 	}
 	awaitQuota(large)
 	c.syncsh("settings", "call_bytes", fmt.Sprint(small<<20/16))
+	c.syncsh("settings", "state_bytes", fmt.Sprint(small<<20/4))
 	if used := c.awaitHealthy(3).State.Bytes; used > small<<20/4 {
 		t.Fatalf("the state has %d bytes, which exceeds the old quota", used)
 	}
