@@ -20,7 +20,8 @@ USER 65532:65532
 ENV PATH=/bin SYNCSH_ADDR=:7400 SYNCSH_DATA=/data
 VOLUME /data
 EXPOSE 7400/tcp 7400/udp
-# Judges this node, not the cluster. It authenticates with SYNCSH_KEY_FILE.
-HEALTHCHECK --interval=10s --timeout=5s --start-period=30s CMD ["syncsh", "status", "--ready", "-c", "127.0.0.1:7400", "--timeout", "3s"]
+# Judges this node, not the cluster. It authenticates with SYNCSH_KEY_FILE. A large state takes
+# minutes to load; the start period ends with the first check that succeeds.
+HEALTHCHECK --interval=10s --timeout=5s --start-period=30m CMD ["syncsh", "status", "--ready", "-c", "127.0.0.1:7400", "--timeout", "3s"]
 ENTRYPOINT ["syncsh"]
 CMD ["node"]
