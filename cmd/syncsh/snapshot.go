@@ -15,7 +15,7 @@ func newSnapshot() *cobra.Command {
 		Long: `Takes a snapshot on the connected node. The node first catches up with the leader,
 so that the snapshot includes every call acknowledged before. If that fails within
 half of --timeout, or with --stale, the snapshot has what the node has applied.
-Unless a timeout is given, the writing may take up to ten minutes.`,
+Without --timeout or SYNCSH_TIMEOUT, the writing may take up to ten minutes.`,
 		Example: "  syncsh snapshot -c 127.0.0.1:7401",
 		Args:    cobra.NoArgs,
 	}

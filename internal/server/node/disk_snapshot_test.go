@@ -76,6 +76,7 @@ func TestSlowSnapshot(t *testing.T) {
 	for name, c := range map[string]struct {
 		timeout, deadline time.Duration
 		alone, frozen     bool
+		pause             time.Duration
 		want              client.Code
 		within            time.Duration
 	}{
@@ -83,6 +84,7 @@ func TestSlowSnapshot(t *testing.T) {
 		"a timeout":     {timeout: client.DefaultTimeout, deadline: time.Hour, want: client.CodeTimeout, within: client.DefaultTimeout},
 		"a deadline":    {deadline: 15 * time.Second, want: client.CodeTimeout, within: 15 * time.Second},
 		"no leader":     {deadline: time.Hour, alone: true, within: client.DefaultTimeout/2 + writing},
+		"a paused node": {deadline: time.Hour, pause: 7 * time.Second, within: writing},
 		"a frozen node": {deadline: time.Hour, frozen: true, want: client.CodeTimeout, within: client.DefaultTimeout},
 	} {
 		memnet.Run(t, name, func(t *testing.T) {
@@ -94,8 +96,12 @@ func TestSlowSnapshot(t *testing.T) {
 				nodes[1].Kill()
 				nodes[2].Kill()
 			}
+			host := nodes[0].cfg.Network.(*memnet.Host)
+			if c.pause > 0 {
+				time.AfterFunc(1200*time.Millisecond, host.Freeze)
+				time.AfterFunc(1200*time.Millisecond+c.pause, host.Thaw)
+			}
 			if c.frozen {
-				host := nodes[0].cfg.Network.(*memnet.Host)
 				host.Freeze()
 				defer host.Thaw()
 			}
