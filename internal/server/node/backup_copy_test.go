@@ -170,3 +170,21 @@ func TestKilledDownloadsGiveWay(t *testing.T) {
 		wantSnapshotFiles(t, n, 0, backupsMax-1)
 	})
 }
+
+// The copy of a killed download also gives way if the next backup needs its space.
+func TestKilledDownloadFreesTheDisk(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		fs := persist.NewMemFS()
+		n, cl := startTallyNode(t, Config{Data: "data", FS: fs})
+		killed := dial(t, n)
+		info, err := killed.Backup(t.Context(), failingFile{os.ErrClosed}, nil)
+		if !errors.Is(err, os.ErrClosed) {
+			t.Fatalf("got %v, want an abandoned download", err)
+		}
+		killed.Close()
+		time.Sleep(time.Second)
+		fs.SetSpace(int64(info.Bytes / 2))
+		_, err = cl.Backup(t.Context(), failingFile{}, nil)
+		mustSucceed(t, err)
+	})
+}
