@@ -5,6 +5,9 @@ package sqlquery
 // SQLite makes its own indexes for a join, but has no statistics for them. It expects few rows to have any one value,
 // so it may pair all rows that pass one filter with all that pass another. It makes none for an OR. Real indexes cure
 // both, but cost more than many a whole query. So a doubtful join gets them only once it has proved slow.
+//
+// Indexes change the order of the rows, so a query with a LIMIT but no ORDER BY doesn't get them in this way. Its early
+// pages would be cut from one order, and its later, slower pages from another.
 
 import (
 	"context"
@@ -75,7 +78,7 @@ func (d *database) answerWithIndexes(conditions []condition, columns []string, o
 	compared, joined := equalities(conditions)
 	if slices.ContainsFunc(plan, planStep.isCorrelated) { // SQLite makes no index for such a subquery
 		err = d.createIndexes(d.mentionedColumns())
-	} else if steps := d.stepsPerValue(plan, joined); steps > 0 {
+	} else if steps := d.stepsPerValue(plan, joined); steps > 0 && !d.tokens.hasUnorderedLimit() {
 		p := &probation{out: out}
 		for _, o := range compared {
 			p.steps += steps * int64(o.table.size)
@@ -89,6 +92,16 @@ func (d *database) answerWithIndexes(conditions []condition, columns []string, o
 		return err
 	}
 	return d.answer(columns, out)
+}
+
+// hasUnorderedLimit reports whether a statement or one of its subqueries has a LIMIT without an ORDER BY.
+func (ts tokens) hasUnorderedLimit() bool {
+	for i, t := range ts.outermost() {
+		if t.is("(") && ts.inside(i).hasUnorderedLimit() {
+			return true
+		}
+	}
+	return ts.find("limit") < ts.find("order")
 }
 
 // equalities returns the columns that must equal something, and those of them for which that is no constant.

@@ -14,9 +14,13 @@ type side struct {
 	// values is a query for those that are not NULL, which scans at most one table. It is empty if there is none.
 	values   string
 	constant bool
+	literal  kinds    // its kind, if the text alone tells it, which spares a long list a statement for each item
 	item     fromItem // the one that it reads, if any
 	origin   origin   // zero unless it is just a column
 }
+
+// anyNumber stands for the values of a side that is known only to be numeric.
+const anyNumber = "select 0.0 as any_number"
 
 // An origin is a stored column.
 type origin struct {
@@ -69,7 +73,7 @@ func (d *database) sideOf(o operand) *side {
 	switch {
 	case s.constant && !s.text.has("cast"):
 	case s.text.isNumeric():
-		s.values = "select 0.0"
+		s.values = anyNumber
 	case s.text.has("cast"): // it may convert the other side too
 		s.values = ""
 	case s.text.has("case", "coalesce", "ifnull", "iif", "if"): // an outer join may bring out another type
@@ -87,7 +91,8 @@ func (d *database) findSource(s *side) bool {
 		return false
 	}
 	expression := d.textOf(s.text)
-	if s.text.isLiteral() {
+	s.literal = d.kindOfLiteral(s.text)
+	if s.literal != 0 {
 		s.values = "select " + expression
 		s.constant = true
 		return true

@@ -52,7 +52,10 @@ func kindOf(row *sqlite3.Stmt) kinds {
 	case sqlite3.BLOB:
 		return wordKind
 	}
-	text := row.ColumnText(0)
+	return kindOfText(row.ColumnText(0))
+}
+
+func kindOfText(text string) kinds {
 	switch n, _ := strconv.ParseInt(text, 10, 64); {
 	case text == "":
 		return emptyKind
@@ -64,6 +67,21 @@ func kindOf(row *sqlite3.Stmt) kinds {
 		return dateKind
 	}
 	return wordKind
+}
+
+// kindOfLiteral returns the kind of a string or a decimal number, and none for any other expression.
+func (d *database) kindOfLiteral(ts tokens) kinds {
+	if len(ts) == 1 && ts[0].kind == stringToken {
+		return kindOfText(ts[0].text)
+	}
+	text := d.textOf(ts)
+	if _, err := strconv.ParseInt(text, 10, 64); err == nil {
+		return integerKind
+	}
+	if decimalText().MatchString(text) {
+		return realKind
+	}
+	return 0
 }
 
 // A typeCheck remembers the kinds that each query for a side's values has found.
@@ -95,8 +113,15 @@ func (d *database) refuseMixedTypes(conditions []condition) error {
 	for _, c := range sound {
 		allowed[d.essence(c)] = true
 	}
+	guarded := map[*side]bool{}
+	isGuarded := func(s *side) bool {
+		if _, known := guarded[s]; !known {
+			guarded[s] = check.isGuarded(s, sound)
+		}
+		return guarded[s]
+	}
 	for _, c := range mixed {
-		if !allowed[d.essence(c)] {
+		if !allowed[d.essence(c)] && !isGuarded(c.a) && !isGuarded(c.b) {
 			return check.refusal(c)
 		}
 	}
@@ -126,6 +151,9 @@ func (check typeCheck) isMixed(c condition) bool {
 }
 
 func (check typeCheck) firstKind(s *side) kinds {
+	if s.literal != 0 {
+		return s.literal
+	}
 	found, known := check.first[s.values]
 	if known {
 		return found
@@ -142,6 +170,9 @@ func (check typeCheck) firstKind(s *side) kinds {
 
 // allKinds stops once it has seen both a number and text. It returns no kinds if some value is unknown.
 func (check typeCheck) allKinds(s *side) kinds {
+	if s.literal != 0 {
+		return s.literal
+	}
 	found, known := check.all[s.values]
 	if known {
 		return found
@@ -241,8 +272,13 @@ func (check typeCheck) refusal(c condition) error {
 	switch {
 	case c.isOrdered() && found.some(dateKind):
 		advice = "if the number is a Unix time, " + replace(text, "unixepoch("+text+")")
-	case c.isOrdered() && !found.some(numerals):
-		advice = "to compare them as text, " + replace(number, asText)
+		if !textSide.constant {
+			advice = "compare it with a quoted date, such as '2026-01-01' or date('now', '-7 days'), or, " + advice
+		}
+	case found.only(emptyKind) && !textSide.text.isLiteral():
+		advice = "to treat empty text as NULL, " + replace(text, filled)
+	case !found.some(numerals):
+		advice = "that text spells no number"
 	case textSide.text.isLiteral():
 		advice = replace(text, strings.TrimSpace(textSide.text[0].text))
 	case c.isOrdered():
