@@ -135,6 +135,7 @@ func (s *scope) comparisonsOfCase(ts tokens) (found []comparison) {
 
 // compare pairs an operand with the one at the start of each of the others.
 func (s *scope) compare(left tokens, operator string, others ...tokens) (found []comparison) {
+	found = make([]comparison, 0, len(others))
 	for _, other := range others {
 		right, rest := other.cutOperand()
 		continues := rest.at(0).is(orderings...) || rest.at(0).is("=", "==", "<>", "!=", "is", "in", "like", "between", "not")

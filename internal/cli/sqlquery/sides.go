@@ -35,12 +35,13 @@ type condition struct {
 }
 
 // conditions returns the comparisons of a valid query.
-func (d *database) conditions() (list []condition) {
+func (d *database) conditions() []condition {
 	type key struct {
 		text  string
 		scope *scope
 	}
-	known := map[key]*side{}
+	comparisons := comparisonsOf(d.tokens, nil)
+	known := make(map[key]*side, len(comparisons))
 	sideOf := func(o operand) *side {
 		k := key{d.textOf(o.text), o.scope}
 		if known[k] == nil {
@@ -48,7 +49,8 @@ func (d *database) conditions() (list []condition) {
 		}
 		return known[k]
 	}
-	for _, c := range comparisonsOf(d.tokens, nil) {
+	list := make([]condition, 0, len(comparisons))
+	for _, c := range comparisons {
 		list = append(list, condition{c, sideOf(c.left), sideOf(c.right)})
 	}
 	return list

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"iter"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -97,6 +98,9 @@ func (d *database) refuseMixedTypes(conditions []condition) error {
 		return nil
 	}
 	check := typeCheck{d, map[string]kinds{}, map[string]kinds{}}
+	if !slices.ContainsFunc(conditions, check.isMixed) {
+		return nil
+	}
 	var mixed, sound []condition
 	for _, c := range conditions {
 		if check.isMixed(c) {
@@ -104,9 +108,6 @@ func (d *database) refuseMixedTypes(conditions []condition) error {
 		} else {
 			sound = append(sound, c)
 		}
-	}
-	if mixed == nil {
-		return nil
 	}
 	// A query allows for both types if it also makes the same comparison soundly, as in id = 7 or id = '7'.
 	allowed := map[[3]string]bool{}
