@@ -82,14 +82,15 @@ func (l *Limits) Oversized(usage int64) bool {
 }
 
 // Recounted returns the limits after new rules have lowered the usage by fall. A cap, or a default that was
-// raised to fit the data, falls along with it: the data takes as much memory as before.
-func (l *Limits) Recounted(fall int64) Limits {
+// raised to fit the data, falls along with it: the data takes as much memory as before. The default
+// ignores the part of fall that is rebates, since index entries do take less.
+func (l *Limits) Recounted(fall, rebates int64) Limits {
 	next := *l
 	if l.Cap > 0 {
 		next.Cap = max(l.Cap-fall, 1)
 	}
 	if l.Default > l.Derived {
-		next.Default = max(l.Default-fall, l.Derived)
+		next.Default = max(l.Default-fall+rebates, l.Derived)
 	}
 	return next
 }
