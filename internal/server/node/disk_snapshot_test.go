@@ -5,12 +5,14 @@ import (
 	"log/slog"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/server/replica"
 	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/internal/test/memnet"
 	"github.com/syncsh/syncsh/internal/wire"
@@ -144,6 +146,40 @@ func TestSlowStartIsLogged(t *testing.T) {
 					t.Errorf("%q was logged: %v, want %v", line, got, large)
 				}
 			}
+		}
+	})
+}
+
+// A snapshot retains what a call deletes, but in the quota that the deletion frees. So the next entry
+// must not wait for the snapshot, even if the applier gets both at once.
+func TestDeletionAwaitsNoSnapshot(t *testing.T) {
+	const writing = 8 * time.Second
+	memnet.Test(t, func(t *testing.T) {
+		var stall atomic.Bool
+		cfg := Config{Name: "n1", Single: true, Data: t.TempDir(), Memory: 64 << 20, FS: largeSnapshotFS{FS: persist.OSFS(), create: writing}}
+		cfg.onWork = func(w *replica.Work) {
+			if w.Kind == replica.WorkSnapshot && stall.Load() {
+				time.Sleep(time.Second)
+			}
+		}
+		n := startNode(t, cfg)
+		awaitQuota(t, n)
+		cl := dial(t, n)
+		deployNamed(t, cl, "store.lua", store+`function Store.replicated:grow(k) self.data[k] = ("x"):rep(200000) end
+function Store.replicated:clear() self.data = {} end`)
+		for key := range 60 {
+			_, err := cl.Call(t.Context(), "store", "grow", key)
+			mustSucceed(t, err)
+		}
+		stall.Store(true)
+		go cl.Snapshot(t.Context())
+		time.Sleep(100 * time.Millisecond)
+		go cl.Call(t.Context(), "store", "clear")
+		time.Sleep(100 * time.Millisecond)
+		began := time.Now()
+		_, err := cl.Call(t.Context(), "store", "grow", 1)
+		if took := time.Since(began); err != nil || took > writing/2 {
+			t.Errorf("the call after the deletion ends with %v after %v", err, took)
 		}
 	})
 }
