@@ -31,6 +31,7 @@ type rollback struct {
 
 	// These are restored if the rollback is undone.
 	disk     *persist.MemFS
+	durable  onDisk
 	lastVote ballot
 }
 
@@ -59,12 +60,14 @@ func (w *world) rollBack() {
 	back := &rollback{leader: l.id, term: l.Term(), end: m.copy.end, disk: m.disk.MemFS, lastVote: m.lastVote}
 	w.atRisk, m.rollback = m, back
 	m.restartOn(m.copy.fs, ballot{})
+	back.durable = m.durable
 	m.copy = nil
 	w.After(noticeTime, func() {
 		if m.rollback == back {
 			w.log("%v gets its disk back", m)
 			m.rollback = nil
 			m.restartOn(back.disk, back.lastVote)
+			m.durable = back.durable // a leader may count an earlier acknowledgement before the member starts
 		}
 	})
 }

@@ -50,6 +50,16 @@ func TestSeeds(t *testing.T) {
 	}
 }
 
+// In this seed, a paused leader counts an acknowledgement just after its sender has got its real disk back, and
+// before that member has started. The entry is on that disk, though not on the copy that the member last ran on.
+func TestReturnedDiskCountsForACommit(t *testing.T) {
+	effort.Long(t)
+	const seed = 170617
+	if _, err := play(seed); err != nil {
+		t.Error(report(seed, err))
+	}
+}
+
 // Failures must be reproducible, so two runs with the same seed must produce the same trace of
 // events. The function playTraced runs a seed and records its trace. A run by the function play, which
 // records no trace, must have the same number of events and reach the same log index.
