@@ -66,6 +66,8 @@
 //   - A peer has two connections (peer.go). Priorities within one would not help, because the
 //     kernel buffers seconds of data in order. The side that reads closes a silent one
 //     (peer_silence.go).
+//   - The loop allocates little at once, because it would have to help collect the whole heap. So
+//     a connection's writer encodes what a member needs to catch up (peer_deferred.go).
 //   - The applier runs short queries itself, so that writes copy nothing (read_quick.go), and a
 //     stale read passes a busy applier (read_stale.go).
 //   - Queries take turns between connections, and between the users of one (read_turns.go). A limit

@@ -42,11 +42,9 @@ var errRenewed = errors.New("the connection is being replaced")
 func (c *peerChannel) send(m wire.PeerMessage) bool {
 	c.out.mu.Lock()
 	defer c.out.mu.Unlock()
-	ok := c.version >= m.Since() && c.peer.node.channelHasRoom(len(c.out.buf))
+	ok := c.version >= m.Since() && c.peer.node.channelHasRoom(c.out.queued())
 	if ok {
-		var mark int
-		c.out.buf, mark = wire.BeginFrame(c.out.buf)
-		c.out.buf = wire.EndFrame(wire.AppendPeer(c.out.buf, m.For(c.version)), mark)
+		c.out.addMessage(m.For(c.version))
 	}
 	return ok
 }
@@ -57,8 +55,7 @@ func (c *peerChannel) renew() {
 	c.out.mu.Lock()
 	defer c.out.mu.Unlock()
 	if c.version != 0 && c.out.last == 0 {
-		b, mark := wire.BeginFrame(c.out.buf)
-		c.out.buf = wire.EndFrame(wire.AppendPeer(b, wire.PeerMessage{Again: true}), mark)
+		c.out.buf = appendPeerFrame(c.out.buf, wire.PeerMessage{Again: true})
 		c.out.last = len(c.out.buf)
 		c.out.wake.set()
 	}
@@ -83,6 +80,7 @@ func (c *peerChannel) close() {
 	defer c.out.mu.Unlock()
 	c.version = 0
 	c.out.buf = nil
+	c.out.deferred = deferredMessages{}
 	c.out.writing = 0
 	c.out.last = 0
 }
