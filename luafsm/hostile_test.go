@@ -141,11 +141,12 @@ const manyObjects = ` end object "a" object "b" object "c" object "d" object "e"
 // quickly only if all of the script's work is charged to the budget. Uncharged work shows up only
 // as CPU time, so the tests also measure CPU time if the flag -timed is set. They compare it with
 // the time that an empty infinite loop takes to exhaust the budget. It is enough for one of several
-// attempts to stay within the limit.
+// attempts to stay within the limit. That limit leaves room for a loop of caught errors, whose work is
+// charged, but which spends much of its time unwinding Go's stack.
 const (
 	hostileStepsMax    = 1_200_000 // steps charged for deploying the script and calling it once
 	hostileBytesMax    = 256 << 20
-	hostileCPURatioMax = 16 // the script's CPU time divided by that of an empty infinite loop
+	hostileCPURatioMax = 24 // the script's CPU time divided by that of an empty infinite loop
 	hostileAttempts    = 4
 )
 

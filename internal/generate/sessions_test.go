@@ -17,6 +17,7 @@ var suspendingPrograms = map[string]string{
 import syncsh
 real, ahead = syncsh._now, 0
 syncsh._now = lambda: real() + ahead
+syncsh._STALL = float("inf")  # after a batch that a busy host has delayed, the next may take another lane and session
 def step(seconds, method):
     global ahead
     ahead += seconds

@@ -84,7 +84,7 @@ func TestActingHeader(t *testing.T) {
 // client. It must pass on the user name in the Syncsh-As header.
 func TestActingThroughAClient(t *testing.T) {
 	s := boardSite(t)
-	server := OfClient(s.member, nil)
+	server := s.serverOfClient()
 	server.Secret = "secret"
 	defer server.Close()
 	r := httptest.NewRequest("POST", "http://127.0.0.1/v1/call/board/take?acting=true", nil)

@@ -27,7 +27,7 @@ func TestRequestOvertakesASlowMethod(t *testing.T) {
 function S.replicated:inc() for i = 1, 500000 do end counter:inc() end`}}); err != nil {
 				t.Fatal(err)
 			}
-			server := OfClient(s.member, nil)
+			server := s.serverOfClient()
 			const requests = 600
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()

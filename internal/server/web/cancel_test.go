@@ -19,7 +19,7 @@ func TestClosedRequestStopsItsQuery(t *testing.T) {
 	if err := s.member.SetSetting(t.Context(), "query_instructions", 2e9); err != nil {
 		t.Fatal(err)
 	}
-	server := OfClient(s.member, nil)
+	server := s.serverOfClient()
 	defer server.Close()
 	for path, body := range map[string]string{"/v1/call/x/m": ``, "/v1/calls": `["x","m"]`} {
 		ctx, leave := context.WithCancel(t.Context())

@@ -174,7 +174,7 @@ func TestDescriptionsStayWithinTheBudget(t *testing.T) {
 // stay cached even if they alone exceed the limit.
 func TestOldScriptsAreEvicted(t *testing.T) {
 	s := newSite(t, node.Config{})
-	server := OfClient(s.member, nil)
+	server := s.serverOfClient()
 	defer server.Close()
 	const scriptBytes, limit = 100_000, 250_000
 	held := node.NewHolder(limit)
@@ -204,7 +204,7 @@ func TestOldScriptsAreEvicted(t *testing.T) {
 // A batch may name any number of objects, even ones that don't exist.
 func TestBatchKeepsFewDescriptions(t *testing.T) {
 	s := newSite(t, node.Config{})
-	server := OfClient(s.member, nil)
+	server := s.serverOfClient()
 	defer server.Close()
 	b := batch{ctx: t.Context(), a: server.users[""], o: &options{}, by: time.Now().Add(patience)}
 	for i := range refreshedMax + 1 {

@@ -180,7 +180,7 @@ func TestTimeoutWithoutLeader(t *testing.T) {
 func TestUnreadResponses(t *testing.T) {
 	s := newSite(t, node.Config{})
 	s.expect(200, `/values`, "POST /v1/call/kv/set", `["k","`+strings.Repeat("x", 2*largeBytes)+`"]`)
-	server := OfClient(s.member, nil)
+	server := s.serverOfClient()
 	server.answers.held.Store(ownBytesMax)
 	for _, c := range []struct{ what, body, want string }{
 		{"GET /v1/call/kv/get/k", ``, `"status":503,"code":"overloaded"`},
@@ -223,7 +223,7 @@ func TestDisconnectedClients(t *testing.T) {
 	s := newSite(t, node.Config{})
 	s.expect(200, `/report`, "PUT /v1/scripts/spin.lua", "local S = object 'spin'\nfunction S.query:loop() while true do end end")
 	s.expect(200, `/values`, "POST /v1/call/kv/set", `["k","`+strings.Repeat("x", chunkBytes)+`"]`)
-	server := OfClient(s.member, nil)
+	server := s.serverOfClient()
 	ctx, disconnect := context.WithCancel(t.Context())
 	r := httptest.NewRequestWithContext(ctx, "POST", "/v1/calls", strings.NewReader("[\"kv\",\"get\",\"k\"]\n"+strings.Repeat("[\"spin\",\"loop\"]\n", 20)))
 	r.Host = "localhost"
@@ -257,7 +257,7 @@ func TestStalledRequestBodies(t *testing.T) {
 		d := &deadlineCheckingWriter{ResponseRecorder: httptest.NewRecorder(), t: t}
 		r := httptest.NewRequest(method, path, strings.NewReader("{}"))
 		r.Host = "localhost"
-		OfClient(s.member, nil).http.Handler.ServeHTTP(d, r)
+		s.serverOfClient().http.Handler.ServeHTTP(d, r)
 		if !d.hadReadDeadline {
 			t.Errorf("%s: its body may take for ever", methodAndPath)
 		}
@@ -392,7 +392,7 @@ func TestUnauthenticatedHTTP2(t *testing.T) {
 // reports that the request had no effect.
 func TestOverload(t *testing.T) {
 	s := newSite(t, node.Config{})
-	server := OfClient(s.member, nil)
+	server := s.serverOfClient()
 	serve := func(methodAndPath, body string) *httptest.ResponseRecorder {
 		method, path, _ := strings.Cut(methodAndPath, " ")
 		r := httptest.NewRequest(method, path, strings.NewReader(body))
@@ -523,5 +523,16 @@ func TestWatchAndSnapshot(t *testing.T) {
 			}
 			door++
 		}
+	}
+}
+
+// Most tests give their server a longer timeout, and so never use the default.
+func TestDefaultTimeout(t *testing.T) {
+	o, err := optionsOf(httptest.NewRequest("POST", "/v1/call/counter/inc", nil))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if o.timeout != client.DefaultTimeout {
+		t.Errorf("got the timeout %v, want %v", o.timeout, client.DefaultTimeout)
 	}
 }

@@ -13,7 +13,7 @@ import (
 // The proxy has no users to log in as.
 func TestProxyIgnoresUserName(t *testing.T) {
 	s := newSite(t, node.Config{})
-	proxy := OfClient(s.member, nil)
+	proxy := s.serverOfClient()
 	defer proxy.Close()
 	proxy.Secret, proxy.User = "secret", "bob"
 	for _, c := range []struct{ path, user, want string }{

@@ -55,7 +55,12 @@ func TestSlowQueryOutlastsTheTimeout(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c := cluster.Start(t, 1, nil)
 			c.AwaitHealthy()
-			cluster.Deploy(t, c.Dial(client.Config{}), "report.lua", reportScript)
+			admin := c.Dial(client.Config{})
+			cluster.Deploy(t, admin, "report.lua", reportScript)
+			// A fast host would use up the default budget before the timeout.
+			if err := admin.SetSetting(t.Context(), "query_instructions", 2e9); err != nil {
+				t.Fatal(err)
+			}
 			w, took := postQueries(t, start(t, c), `["report","quick"]`+"\n"+`["report","endless"]`)
 			want := regexp.MustCompile(`^ *{"values":\[1\].*\n +{.*"code":"timeout"`)
 			if !want.MatchString(w.Body.String()) || took < 4*time.Second {

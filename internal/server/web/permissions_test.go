@@ -368,7 +368,7 @@ func TestSingleMethods(t *testing.T) {
 // bypasses the cache before it reports that an object does not exist.
 func TestCachedLookupHasNoCandidates(t *testing.T) {
 	s := newSite(t, node.Config{})
-	server := OfClient(s.member, nil)
+	server := s.serverOfClient()
 	defer server.Close()
 	a, o := server.users[""], &options{}
 	for _, want := range []bool{true, false} {

@@ -112,7 +112,7 @@ func TestTwoIdempotencyKeys(t *testing.T) {
 func TestLiveResultNeedsItsDescription(t *testing.T) {
 	s := newSite(t, node.Config{})
 	index := s.deploySource("shelf.lua", shelf)
-	server := OfClient(s.member, nil)
+	server := s.serverOfClient()
 	defer server.Close()
 	a := server.users[""]
 	o := &options{timeout: patience}

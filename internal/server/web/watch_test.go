@@ -56,7 +56,7 @@ func forBothServers(t *testing.T, test func(*testing.T, *site, context.Context))
 			s := newSite(t, node.Config{})
 			s.expect(200, `/report`, "PUT /v1/scripts/shapes.lua", shapes)
 			if name == "client" {
-				server := httptest.NewServer(OfClient(s.member, nil).http.Handler)
+				server := httptest.NewServer(s.serverOfClient().http.Handler)
 				t.Cleanup(server.Close)
 				s.url = server.URL
 			}

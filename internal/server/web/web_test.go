@@ -54,6 +54,8 @@ func newSite(t testing.TB, conf node.Config) *site {
 	conf.Name, conf.Addr, conf.Expect = "n1", "127.0.0.1:0", 1
 	n := cluster.Launch(t, conf)
 	server := OfNode(n, nil)
+	// On a busy host, a call can outlast the default timeout.
+	server.Timeout = patience
 	go server.Serve(n.Web()) // Serve returns when the node stops
 	cluster.AwaitReady(t, n)
 	c, err := client.Dial(t.Context(), client.Config{Addrs: []string{"n1"}, Dial: n.DialMember, Timeout: patience})
@@ -65,6 +67,13 @@ func newSite(t testing.TB, conf node.Config) *site {
 	t.Cleanup(s.http.CloseIdleConnections)
 	s.deploy("counter", "kv", "lock")
 	return s
+}
+
+// serverOfClient returns another server, which relays requests to the node through a client.
+func (s *site) serverOfClient() *Server {
+	server := OfClient(s.member, nil)
+	server.Timeout = patience
+	return server
 }
 
 func (s *site) deploy(names ...string) {
@@ -631,7 +640,7 @@ func (d *deadlineCheckingWriter) Write(b []byte) (int, error) {
 func TestResponsesHaveDeadlines(t *testing.T) {
 	s := newSite(t, node.Config{})
 	s.expect(200, `/values`, "POST /v1/call/kv/set", `["k","`+strings.Repeat("x", 1<<20)+`"]`)
-	server := OfClient(s.member, nil)
+	server := s.serverOfClient()
 	for _, what := range []string{"GET /v1/state/kv/data", "GET /v1/objects", "GET /v1/openapi.json", "GET /v1/nothing", "GET /metrics"} {
 		method, path, _ := strings.Cut(what, " ")
 		d := &deadlineCheckingWriter{ResponseRecorder: httptest.NewRecorder(), t: t}
