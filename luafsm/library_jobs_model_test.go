@@ -418,6 +418,9 @@ func TestJobsModel(t *testing.T) {
 func compareWithJobsModel(t *testing.T, object string, seed uint64, reached map[string]bool) {
 	configure := fmt.Sprintf("%s:configure({capacity = %d, tries = %d, dead = %d})", object, modelCapacity, modelTries, modelDead)
 	r := libraryRig(t, object, configure, fmt.Sprintf("(function(q) %s end)(%s)", describeQueue, object))
+	// A delay that carries now() over a power of two may be rounded up by a millisecond, which the model
+	// doesn't do. So the calls begin at 1,024 s, and end long before 2,048.
+	r.runFor(1_024_000 - r.clock)
 	m := &jobsModel{now: r.clock, lastID: 1, lastReceipt: 1, reached: reached}
 	random := rand.New(rand.NewPCG(seed, 0))
 	var calls []string
