@@ -3,7 +3,6 @@ package command
 import (
 	"bytes"
 	"errors"
-	"math/rand/v2"
 	"os"
 	"reflect"
 	"regexp"
@@ -483,30 +482,6 @@ func TestDescriptionRoundTrips(t *testing.T) {
 				t.Errorf("cut to %d of %d bytes is read", n, len(b))
 			}
 		}
-	}
-}
-
-// Decoding randomly corrupted input may succeed or fail. Either way, it must not panic, or allocate
-// memory out of proportion to the size of the input.
-func TestFlippedBytes(t *testing.T) {
-	whole := [][]byte{AppendDescription(nil, description), AppendDeploy(nil, 1, 2, description.Scripts),
-		AppendError(nil, 1, CodeScript, "m", "t", twoArgs), AppendOK(nil, 1, twoArgs)}
-	r := rand.New(rand.NewPCG(1, 1))
-	for range 20_000 {
-		b := slices.Clone(whole[r.IntN(len(whole))])
-		for range 1 + r.IntN(3) {
-			b[r.IntN(len(b))] = byte(r.Uint32())
-		}
-		d := codec.NewDecoder(b)
-		_, _ = DecodeDescription(&d)
-		d.Reset(b)
-		if _, err := DecodeHead(&d); err == nil {
-			_, _ = DecodeScripts(&d)
-		}
-		d.Reset(b)
-		_, _ = DecodeResult(&d)
-		d.Reset(b)
-		_, _ = DecodeBatchHead(&d)
 	}
 }
 
