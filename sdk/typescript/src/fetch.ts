@@ -14,7 +14,8 @@ export function _outsidePage<T>(run: () => Promise<T>): Promise<T> {
   return _underNext() ? _outsideAsyncContext(run) : run();
 }
 
-function _underNext(): boolean {
+/** Whether this is a server of Next.js. */
+export function _underNext(): boolean {
   // Only the command `next` sets the variable. A server that starts otherwise is recognised by its fetch.
   return !!(globalThis as _Value).process?.env?.NEXT_RUNTIME || "_nextOriginalFetch" in fetch;
 }

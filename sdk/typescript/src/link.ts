@@ -1,4 +1,4 @@
-// One connection that carries many streams: docs/HTTP.md.
+// One connection that carries many streams: sdk/README.md.
 import { type _Message, messagesOf } from "./messages.js";
 import { type _Attempt, type _Nodes, type _Request, _MISSES, _TRY } from "./nodes.js";
 import { after, now, uptime } from "./time.js";
