@@ -37,8 +37,9 @@ if (kind === "site") {
   addEventListener("pagehide", () => fetch("ask", {method: "POST", keepalive: true, body: JSON.stringify({op: "leave", world}), headers: {Authorization: login(), "Content-Type": "application/json"}}).catch(() => {}));
 }
 let world = 0, over = false, beginning = false;
+let sequence = 0; // numbers the requests, since the browser may send one twice
 async function ask(op, more) {
-  const mine = world, a = JSON.parse(await send(JSON.stringify({op, world, ...more})));
+  const mine = world, a = JSON.parse(await send(JSON.stringify({op, world, sequence: ++sequence, ...more})));
   if (mine !== world || a.error === "elsewhere" && beginning) return new Promise(() => {}); // the page has a new one
   if (a.error === "elsewhere") throw new Error("This session was replaced by one in another window.");
   if (a.error) throw new Error(a.error);

@@ -15,6 +15,7 @@ type tab struct {
 	idle      *time.Timer
 	used      time.Time    // of the latest request, or zero if it has left; guarded by Console.mu
 	refreshed atomic.Int64 // when the objects were last read for completion, in Unix seconds
+	arrivals  play.Arrivals
 
 	searchMu sync.Mutex
 	search   *search // the latest one, if any

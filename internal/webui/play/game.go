@@ -49,6 +49,8 @@ type game struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 
+	arrivals Arrivals // of the page that shows this game
+
 	// Only the owning goroutine may access the remaining fields.
 	until    time.Duration // virtual time at which to stop
 	deadline time.Time     // real time at which to stop

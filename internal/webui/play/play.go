@@ -33,6 +33,8 @@ const moveByMax = time.Minute
 type Request struct {
 	Op    string `json:"op"`    // see Play.answer for the operations
 	World int    `json:"world"` // identifies the cluster
+	// Sequence numbers the page's requests; see Arrivals.
+	Sequence uint64 `json:"sequence"`
 	// Arguments, depending on Op.
 	Nodes int     `json:"nodes"`
 	By    float64 `json:"by"`   // milliseconds to advance
@@ -179,6 +181,7 @@ func (p *Play) answer(ctx context.Context, r *Request, a *Answer) error {
 	p.mu.Lock()
 	if g := p.game; r.Op == "hint" && g != nil && r.World == p.number {
 		p.mu.Unlock() // Hint may block until the page advances time
+		g.arrivals.Record(r.Sequence)
 		h := g.prompt.Hint(r.Text)
 		a.World, a.Hint = r.World, &h
 		return nil
@@ -198,6 +201,9 @@ func (p *Play) answer(ctx context.Context, r *Request, a *Answer) error {
 		return errElsewhere
 	}
 	a.World = p.number
+	if repeated := g.arrivals.Record(r.Sequence); repeated && (r.Op == "input" || r.Op == "deploy") {
+		return nil // the outcome reaches the page with its polls
+	}
 	var err error
 	do := func(f func() error) {
 		if failed := g.do(ctx, func() { err = f() }); failed != nil {
