@@ -1,4 +1,5 @@
 // A web server for a poll: node server.js HOST:PORT. Each browser keeps a mirror of the votes.
+import { randomUUID } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { createServer, get, type IncomingMessage, type ServerResponse } from "node:http";
 import { Cluster, Poll } from "./syncsh.js";
@@ -8,10 +9,26 @@ const poll = new Poll(new Cluster());
 const client = readFileSync(new URL("syncsh.js", import.meta.url));
 
 const page = `<!doctype html><title>Tea or coffee?</title>
-<button>tea</button> <button>coffee</button> <pre></pre>
+<button>tea</button> <button>coffee</button> <output></output> <pre></pre>
 <script type="module">
   import { Cluster } from "/syncsh.js";
-  onclick = (e) => e.target.matches("button") && fetch("/" + e.target.textContent, { method: "POST" });
+  // The id makes it safe to send a vote again, which a browser also does by itself if a connection breaks.
+  async function vote(choice) {
+    const id = crypto.getRandomValues(new Uint32Array(4)).join("-");
+    const deadline = Date.now() + 600_000;
+    while (Date.now() < deadline) {
+      const response = await fetch("/" + choice + "?id=" + id, { method: "POST" }).catch(() => null);
+      if (response?.ok) return "Your vote has counted.";
+      await new Promise((resolve) => setTimeout(resolve, 1000));
+    }
+    return "Your vote may not have counted.";
+  }
+  onclick = async (e) => {
+    if (!e.target.matches("button")) return;
+    const output = document.querySelector("output");
+    output.value = "Voting ...";
+    output.value = await vote(e.target.textContent);
+  };
   const open = () => new Cluster("/syncsh").mirror("poll", "votes").catch(() => {
     document.querySelector("pre").textContent = "(offline)";
     return new Promise((resolve) => setTimeout(resolve, 1000)).then(open);
@@ -40,9 +57,10 @@ function proxy(request: IncomingMessage, response: ServerResponse) {
 }
 
 const server = createServer((request, response) => {
-  const path = request.url!.split("?")[0]!;
+  const [path = "", query] = request.url!.split("?");
   if (request.method === "POST") {
-    poll.vote(path.slice(1)).then(
+    const id = new URLSearchParams(query).get("id") || randomUUID();
+    poll.vote(path.slice(1), id).then(
       (count) => response.end(`${count}\n`),
       (error) => response.writeHead(503).end(`${error.message}\n`),
     );
