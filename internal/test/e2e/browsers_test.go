@@ -1,0 +1,301 @@
+//go:build unix
+
+package e2e
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/syncsh/syncsh/internal/wire/wiretest"
+)
+
+// The application of docs/WEB.md and the console work in each browser engine, over HTTP/1.1.
+func TestGatewayWithBrowsers(t *testing.T) {
+	project := newPageProject(t)
+	site := startNotesSite(t, project)
+	for _, engine := range []struct {
+		name  string
+		start func(t *testing.T, project string) func() browserTab
+	}{{"Chromium", startChromium}, {"Firefox", startFirefox}, {"WebKit", startWebKit}} {
+		t.Run(engine.name, func(t *testing.T) {
+			openTab := engine.start(t, project)
+			first := openTab()
+			second := openTab()
+			site.logIn(t, engine.name)
+
+			site.checkTwoTabs(first, second, site.url+"/")
+			first.do(`document.forms[0].text.value = "buy tea"; document.querySelector("button").click()`)
+			second.await(`document.querySelector("ul").textContent`, "buy tea")
+			site.followLinks(second, 8)
+			restored := site.goBack(second)
+			if engine.name == "Chromium" && !restored {
+				site.awaitRestoredPage(second)
+			}
+
+			site.checkTwoTabs(first, second, site.workerURL)
+			if engine.name == "Chromium" { // the others don't run out of connections
+				site.followLinks(second, 8)
+				site.goBack(second)
+
+				second.navigate(site.workerURL + "terminating.html")
+				second.await(`location.pathname`, "/terminating.html")
+				site.followLinks(second, 8)
+				site.goBack(second)
+			}
+
+			site.walkThroughConsole(second)
+		})
+	}
+}
+
+// A notesSite is the application of docs/WEB.md.
+type notesSite struct {
+	cluster    *cluster
+	gateway    *process
+	dir        string
+	url        string
+	workerURL  string // of a page on another origin, which shows the banner through a Web Worker
+	consoleURL string
+
+	visitor string
+	token   string
+	banners int // how many have been set
+}
+
+const (
+	bannerWorker = `import { Cluster } from "syncsh";
+if (name === "without locks") delete WorkerNavigator.prototype.locks;
+const cluster = new Cluster("%s/syncsh", { token: () => null });
+const banner = cluster.store(null, () => cluster.live("notes", "banner"));
+banner.subscribe(() => postMessage(banner.getSnapshot().value));`
+
+	workerPage = `<!doctype html><h1></h1><script>
+const worker = new Worker("worker.js");
+worker.onmessage = ({ data }) => document.querySelector("h1").textContent = data;
+</script>`
+
+	// terminatingPage follows the guide's advice for a site that has no Web Locks.
+	terminatingPage = `<!doctype html><h1></h1><script>
+onpageshow = () => {
+  const worker = new Worker("worker.js", { name: "without locks" });
+  worker.onmessage = ({ data }) => document.querySelector("h1").textContent = data;
+  onpagehide = () => worker.terminate();
+};
+</script>`
+)
+
+func startNotesSite(t *testing.T, project string) *notesSite {
+	p := &page{t: t, file: "docs/WEB.md", dir: newFakeCheckout(t), addrs: wiretest.Addrs(t, 6)}
+	if err := os.Symlink(project, filepath.Join(p.dir, "packages")); err != nil {
+		t.Fatal(err)
+	}
+	p.shell = openTerminal(t, p.dir, p.env())
+	// This writes the guide's files and builds its page. TestWebPage runs the other commands.
+	builds := regexp.MustCompile(`^($|mkdir|echo|npm|syncsh generate|npx vite build)`)
+	for _, s := range parsePage(mustReadFile(t, "../../../docs/WEB.md")) {
+		if builds.MatchString(s.command) {
+			p.runStep(s)
+		}
+	}
+	c := newCluster(t, 1)
+	s := &notesSite{cluster: c, dir: filepath.Join(p.dir, "notes")}
+	c.startAll()
+	c.syncsh("status", "--wait", patience.String(), "-c", c.connect())
+	c.syncsh("deploy", filepath.Join(s.dir, "notes.lua"), "-c", c.connect())
+
+	workerFiles := t.TempDir()
+	workerSite := httptest.NewServer(http.FileServer(http.Dir(workerFiles)))
+	t.Cleanup(workerSite.Close)
+	s.workerURL = workerSite.URL + "/"
+	secret := filepath.Join(s.dir, "token.secret")
+	writeText(t, secret, tokenSecret)
+	s.gateway = startGateway(t, c.connect(), "--secret-file", secret, "--files", filepath.Join(s.dir, "dist"),
+		"--public", "notes.banner", "--allow-origin", workerSite.URL)
+	s.url = "http://" + s.gateway.addr
+	writeText(t, filepath.Join(workerFiles, "index.html"), workerPage)
+	writeText(t, filepath.Join(workerFiles, "terminating.html"), terminatingPage)
+	writeText(t, filepath.Join(project, "worker.js"), fmt.Sprintf(bannerWorker, s.url))
+	outputIn(t, project, filepath.Join(project, "node_modules/.bin/esbuild"), "worker.js", "--bundle", "--outdir="+workerFiles)
+
+	console := openTerminal(t, s.dir, p.env(), "-c", fmt.Sprintf("exec syncsh web --addr %s --timeout %v -c %s", p.addrs[1], patience, c.connect()))
+	s.consoleURL, _ = console.take(func(out string) (string, string, bool) {
+		address := regexp.MustCompile(`http://\S+#\w+\s`).FindString(out)
+		return strings.TrimSpace(address), "", address != ""
+	})
+	return s
+}
+
+// logIn chooses the visitor, who is also an administrator.
+func (s *notesSite) logIn(t *testing.T, name string) {
+	s.visitor = "visitor:" + name
+	s.token = strings.TrimSpace(outputIn(t, s.dir, "node", "sign.js", name))
+	s.call(t, "make_admin", s.visitor)
+}
+
+func (s *notesSite) call(t *testing.T, args ...string) {
+	t.Helper()
+	outputIn(t, s.dir, append([]string{binary, "call", "-c", s.cluster.connect(), "--timeout", patience.String(), "notes"}, args...)...)
+}
+
+// checkLive changes the banner, which all the tabs must then show.
+func (s *notesSite) checkLive(tabs ...browserTab) {
+	t := tabs[0].t
+	t.Helper()
+	s.banners++
+	banner := fmt.Sprint("banner ", s.banners)
+	s.call(t, "set_banner", banner, "--as", s.visitor)
+	for _, tab := range tabs {
+		tab.await(`document.querySelector("h1").textContent`, banner)
+	}
+}
+
+// checkTwoTabs opens a page in two tabs. When the gateway restarts, both reconnect with the same URL.
+func (s *notesSite) checkTwoTabs(first, second browserTab, pageURL string) {
+	t := first.t
+	t.Log("two tabs of", pageURL)
+	for _, tab := range []browserTab{first, second} {
+		tab.navigate(pageURL + "#" + s.token)
+		tab.await(`location.origin + location.pathname`, pageURL)
+	}
+	s.checkLive(first, second)
+	s.gateway.Kill()
+	s.gateway.start(t)
+	s.gateway.AwaitLine(t, "msg=ready")
+	s.checkLive(first, second)
+}
+
+// followLinks visits so many further copies of the tab's page, each of which must be live.
+func (s *notesSite) followLinks(tab browserTab, count int) {
+	for range count {
+		query := fmt.Sprint("?page=", s.banners)
+		tab.await(`document.readyState`, "complete") // or the next page could replace this one in the history
+		tab.do(`window.wasShown = true; sessionStorage.previous = location.search`)
+		tab.leave(fmt.Sprintf(`Object.assign(document.createElement("a"), {href: %q + location.hash}).click()`, query))
+		tab.await(`location.search`, query)
+		s.checkLive(tab)
+	}
+}
+
+// goBack returns to the previous page, which must be live. It reports whether the browser had kept that page.
+func (s *notesSite) goBack(tab browserTab) (restored bool) {
+	previous, err := tab.eval(`sessionStorage.previous`)
+	if err != nil {
+		tab.t.Fatal(err)
+	}
+	tab.leave(`history.back()`)
+	tab.await(`location.search`, previous)
+	s.checkLive(tab)
+	wasShown, _ := tab.eval(`window.wasShown === true`)
+	tab.t.Log("Back restored the page:", wasShown)
+	return wasShown == true
+}
+
+// awaitRestoredPage checks that the client lets the browser keep its page for Back. On a busy host, the
+// browser doesn't always do that.
+func (s *notesSite) awaitRestoredPage(tab browserTab) {
+	restored := pollUntil(patience, func() bool {
+		s.followLinks(tab, 1)
+		return s.goBack(tab)
+	})
+	if !restored {
+		tab.t.Error("Back always loads the page anew")
+	}
+}
+
+// walkThroughConsole calls a method, uses the prompt, finds and edits a value, and looks at the cluster.
+func (s *notesSite) walkThroughConsole(tab browserTab) {
+	element := func(selector string) string { return fmt.Sprintf("document.querySelector(%q)", selector) }
+	awaitText := func(selector, text string) {
+		tab.t.Helper()
+		tab.await(fmt.Sprintf(`%[1]s.offsetHeight > 0 && %[1]s.innerText.includes(%q)`, element(selector), text), true)
+	}
+	click := func(selector, text string) {
+		tab.t.Helper()
+		tab.do(fmt.Sprintf(`[...document.querySelectorAll(%q)].find(e => e.offsetHeight && !e.disabled && e.textContent.startsWith(%q)).click()`, selector, text))
+	}
+	fill := func(selector, text string) {
+		tab.t.Helper()
+		tab.do(fmt.Sprintf(`%[1]s.value = %[2]q; %[1]s.dispatchEvent(new Event("input", {bubbles: true}))`, element(selector), text))
+	}
+
+	tab.navigate(s.consoleURL)
+	click("#objects button", "notes")
+	click("#parts button", "Methods")
+	click("#method-list button", "set_banner")
+	awaitText("#form h2", "set_banner")
+	fill("#form textarea", "from the form")
+	fill("#form input", s.visitor)
+	click("#form button", "Call")
+	awaitText("#result", "Applied")
+
+	click("#parts button", "Records")
+	awaitText("#rows", "from the form")
+	click("#rows button", "banner_text")
+	awaitText("#value", "from the form")
+	click("#edit", "Edit")
+	awaitText("#change", "Read it as")
+	fill("#draft", "from the dialog")
+	click("#preview", "Preview")
+	click("#apply", "")
+	awaitText("#undo", "syncsh undo")
+	click("#change-close", "Close")
+
+	fill("#input", "notes:banner():upper()")
+	tab.do(element("#input") + `.dispatchEvent(new KeyboardEvent("keydown", {key: "Enter"}))`)
+	awaitText("#out", "FROM THE DIALOG")
+
+	click("#views button", "Cluster")
+	awaitText("#nodes", "leader")
+	tab.leave(`history.back()`)
+	awaitText("#value", "from the dialog")
+}
+
+// A vote on the page of examples/poll counts once, although its first responses are lost.
+func TestPollCountsAVoteOnce(t *testing.T) {
+	needClients(t)
+	tab := startChromium(t, "")()
+	c := newCluster(t, 1)
+	c.startAll()
+	c.syncsh("status", "--wait", patience.String(), "-c", c.connect())
+	c.syncsh("deploy", "../../../examples/poll/poll.lua", "-c", c.connect())
+	dir := t.TempDir()
+	c.syncsh("generate", "ts", "poll", "-o", filepath.Join(dir, "syncsh.ts"), "-c", c.connect())
+	copyFile(t, "../../../examples/poll/server.ts", filepath.Join(dir, "server.ts"))
+	addr := wiretest.Addrs(t, 1)[0]
+	c.startProgram(dir, append(c.compileClients(dir, "server")[0], addr), "SYNCSH_CONNECT="+c.connect()).readLine()
+
+	var posts atomic.Int32
+	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: addr})
+	site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/tea" || posts.Add(1) > 2 {
+			proxy.ServeHTTP(w, r)
+			return
+		}
+		proxy.ServeHTTP(httptest.NewRecorder(), r)
+		if posts.Load() == 1 {
+			panic(http.ErrAbortHandler) // the browser repeats the request
+		}
+		w.WriteHeader(http.StatusBadGateway) // the page does
+	}))
+	t.Cleanup(func() {
+		site.Listener.Close() // or the page would open its stream again
+		site.CloseClientConnections()
+	})
+
+	tab.navigate(site.URL)
+	tab.await(`document.querySelector("pre").textContent`, "{}")
+	for clicks := 1; clicks <= 2; clicks++ {
+		tab.do(`document.querySelector("button").click()`)
+		tab.await(`document.querySelector("output").value`, "Your vote has counted.")
+		tab.await(`document.querySelector("pre").textContent`, fmt.Sprintf(`{"tea":%d}`, clicks))
+	}
+}
