@@ -1,7 +1,7 @@
 // Command gotest runs "go test" with the given arguments, for the Makefile. Unlike go test,
 // it ends with a count of the tests, and fails if no test or benchmark ran.
 // If the variable CI is "true", it also fails if a test was skipped for lack of a tool.
-// A run that failed while the host's clock jumped is repeated once.
+// If the host's clock jumped during a run, the tests that failed are repeated once.
 //
 // If the variable TEST_RECORD names a file, a line is appended to it for each test and subtest. Its
 // fields are separated by tabs: tier, result, package, test, seconds, and the reason for a skip.
@@ -29,11 +29,8 @@ func main() {
 }
 
 func run(args []string) error {
-	var r *report
-	err := repeatAfterJump(os.Stdout, wallClockLead, func() error {
-		r = newReport(os.Stdout, slices.Contains(args, "-v"))
-		return goTest(args, r)
-	})
+	r := newReport(os.Stdout, slices.Contains(args, "-v"))
+	err := repeatAfterJump(args, r, wallClockLead, goTest)
 	if file := os.Getenv("TEST_RECORD"); file != "" {
 		err = errors.Join(err, appendRecord(file, r.record))
 	}

@@ -27,18 +27,23 @@ type report struct {
 	running map[string]*packageRun
 	passed  int
 	failed  []string
+	causes  map[string][]string              // the last messages of each test that failed
 	skipped map[skipKind]map[string][]string // test names, by kind and message
 	record  []string                         // a line for each test that has ended
+
+	failedPackages map[string]*packageRun
 }
 
-// packageRun is the state of a package whose tests have not finished.
+// packageRun is the state of the tests of one package.
 type packageRun struct {
-	output  map[string][]string // lines of each unfinished test, and under "" those of the package
-	partial string              // an incomplete line; a benchmark prints its name before it runs
-	parents map[string]bool     // tests that have subtests
-	passed  int                 // tests without subtests
-	failed  bool                // a test has failed
-	noMatch bool                // -run matched no test in full
+	output    map[string][]string // lines of each unfinished test, and under "" those of the package
+	partial   string              // an incomplete line; a benchmark prints its name before it runs
+	parents   map[string]bool     // tests that have subtests
+	passed    int                 // tests without subtests
+	hasFailed map[string]bool     // for each test that has ended
+	unsound   bool                // it has panicked, or reported a data race
+	failed    bool                // a test has failed
+	noMatch   bool                // -run matched no test in full
 }
 
 type skipKind int
@@ -75,7 +80,14 @@ func classify(message string) skipKind {
 }
 
 func newReport(out io.Writer, verbose bool) *report {
-	return &report{out: out, verbose: verbose, running: map[string]*packageRun{}, skipped: map[skipKind]map[string][]string{}}
+	return &report{
+		out:            out,
+		verbose:        verbose,
+		running:        map[string]*packageRun{},
+		causes:         map[string][]string{},
+		skipped:        map[skipKind]map[string][]string{},
+		failedPackages: map[string]*packageRun{},
+	}
 }
 
 // read handles events until the end of the input. Lines that are not events are printed.
@@ -104,7 +116,7 @@ func (r *report) read(events io.Reader) error {
 func (r *report) handle(e event) {
 	p := r.running[e.Package]
 	if p == nil {
-		p = &packageRun{output: map[string][]string{}, parents: map[string]bool{}}
+		p = &packageRun{output: map[string][]string{}, parents: map[string]bool{}, hasFailed: map[string]bool{}}
 		r.running[e.Package] = p
 	}
 	switch e.Action {
@@ -137,6 +149,9 @@ func (r *report) addLine(p *packageRun, test, line string) {
 	if test == "" && strings.Contains(line, "no tests to run") {
 		p.noMatch = true
 	}
+	if strings.HasPrefix(line, "panic: ") || strings.HasPrefix(line, "WARNING: DATA RACE") {
+		p.unsound = true
+	}
 	if r.verbose {
 		io.WriteString(r.out, line)
 	}
@@ -154,6 +169,7 @@ func (r *report) endTest(p *packageRun, e event) {
 	case "fail":
 		p.failed = true
 		r.failed = append(r.failed, name)
+		r.causes[name] = lastMessages(p.output[e.Test])
 		r.print(p.output[e.Test])
 	case "skip":
 		message = skipMessage(p.output[e.Test])
@@ -163,6 +179,7 @@ func (r *report) endTest(p *packageRun, e event) {
 		}
 		r.skipped[kind][message] = append(r.skipped[kind][message], name)
 	}
+	p.hasFailed[e.Test] = p.hasFailed[e.Test] || e.Action == "fail" // with -count, a test ends several times
 	r.record = append(r.record, fmt.Sprintf("%s\t%s\t%s\t%.2f\t%s", e.Action, e.Package, e.Test, e.Elapsed, message))
 	delete(p.output, e.Test)
 }
@@ -177,6 +194,19 @@ func skipMessage(output []string) string {
 	return "no reason given"
 }
 
+// lastMessages returns the first lines of a failed test's last log entries, which usually name the cause.
+// It leaves out the logs of nodes, which follow the cause and would hide it at the end of a long run.
+func lastMessages(output []string) (messages []string) {
+	const messagesMax = 3
+	for _, line := range output {
+		prefix := logPrefix.FindString(line)
+		if prefix != "" && !strings.HasPrefix(line[len(prefix):], "log of ") {
+			messages = append(messages, strings.TrimSpace(line))
+		}
+	}
+	return messages[max(len(messages)-messagesMax, 0):]
+}
+
 func (r *report) endPackage(p *packageRun, e event) {
 	own := p.output[""]
 	switch e.Action {
@@ -189,6 +219,7 @@ func (r *report) endPackage(p *packageRun, e event) {
 			r.print(p.output[test])
 		}
 		r.print(own)
+		r.failedPackages[e.Package] = p
 		if !p.failed { // it didn't compile, or it crashed
 			r.failed = append(r.failed, path.Base(e.Package))
 		}
@@ -216,6 +247,18 @@ func (r *report) listSkipped(kind skipKind) {
 	}
 }
 
+func (r *report) listFailed() {
+	if len(r.failed) > 0 {
+		fmt.Fprintln(r.out, "failed:")
+	}
+	for _, name := range r.failed {
+		fmt.Fprintf(r.out, "  %s\n", name)
+		for _, message := range r.causes[name] {
+			fmt.Fprintf(r.out, "    %.400s\n", message)
+		}
+	}
+}
+
 // finish prints the summary. It returns an error if the run checked too little to count as
 // a success.
 func (r *report) finish(toolsRequired bool) error {
@@ -224,9 +267,7 @@ func (r *report) finish(toolsRequired bool) error {
 	}
 	r.listSkipped(otherReason)
 	r.listSkipped(missingTool)
-	if len(r.failed) > 0 {
-		fmt.Fprintf(r.out, "failed:\n  %s\n", strings.Join(r.failed, "\n  "))
-	}
+	r.listFailed()
 	fmt.Fprintf(r.out, "%d passed, %d failed\n", r.passed, len(r.failed))
 	switch {
 	case toolsRequired && len(r.skipped[missingTool]) > 0:

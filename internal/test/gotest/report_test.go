@@ -79,3 +79,34 @@ func TestClassify(t *testing.T) {
 		}
 	}
 }
+
+// The summary says why a test failed, however much its nodes have logged since.
+func TestSummaryNamesTheCause(t *testing.T) {
+	var out strings.Builder
+	r := newReport(&out, true)
+	for _, line := range []string{
+		"    a_test.go:1: phase 1\n",
+		"    a_test.go:1: phase 2\n",
+		"    a_test.go:2: n1 exited unexpectedly: out of memory\n",
+		"        goroutine 1\n",
+		"    a_test.go:1: phase 3\n",
+		"    a_test.go:3: log of n1:\n",
+		"        level=INFO msg=ready\n",
+		"--- FAIL: TestA (1.00s)\n",
+	} {
+		r.handle(event{Action: "output", Package: "a", Test: "TestA", Output: line})
+	}
+	r.handle(event{Action: "fail", Package: "a", Test: "TestA"})
+	out.Reset()
+	r.finish(false)
+	want := `failed:
+  a.TestA
+    a_test.go:1: phase 2
+    a_test.go:2: n1 exited unexpectedly: out of memory
+    a_test.go:1: phase 3
+0 passed, 1 failed
+`
+	if out.String() != want {
+		t.Errorf("got\n%swant\n%s", &out, want)
+	}
+}
