@@ -94,6 +94,9 @@ func TestInstall(t *testing.T) {
 	// directive in go.mod, or an embedded file that is not committed or that module archives leave
 	// out.
 	t.Run("go install", func(t *testing.T) {
+		if effort.Pick(true, true, false) {
+			t.Skip("run by make distcheck-all")
+		}
 		const module = "github.com/syncsh/syncsh"
 		commit := commandOutput(t, source, nil, "git", "rev-parse", "HEAD")
 		commandOutput(t, source, nil, "go", "mod", "download")
