@@ -24,6 +24,12 @@
 // Session methods may be called from any goroutine but, unless documented otherwise, not
 // from functions that Lua calls. Close stops any running tasks.
 //
+// # .table is frozen
+//
+// The command .table keeps the clauses that it has (tableclauses.go), since scripts rely on them,
+// but it gets no further clause, aggregate or syntax. New kinds of question belong to SQL, in
+// package sqlquery, so that users have one query language to learn.
+//
 // # Where to start reading
 //
 // session.go defines Session, task.go the scheduler, and objects.go the object proxies.
