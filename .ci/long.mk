@@ -20,7 +20,8 @@ large: ## restart, replace, back up and undo on three busy nodes with ten millio
 upgrade-all: ## make upgrade with every release
 	@$(MAKE) --no-print-directory upgrade TEST_TIER=release UPGRADE_FROM='$(ALL_RELEASES)'
 
-distcheck-all: ## make distcheck, and pip's build from a source archive
+distcheck-all: ## make distcheck, go install, pip's build from a source archive, and vet for macOS
+	GOOS=darwin GOARCH=arm64 $(GO) vet ./...
 	@$(MAKE) --no-print-directory distcheck TEST_TIER=release
 
 thorough: ## make suite with all seeds and cases, but without internal/test/e2e and internal/test/chaos
@@ -145,12 +146,12 @@ compare-tool: build
 	@$(COMPARE) build -o $(CURDIR)/bin/compare .
 
 # A selection of rows or systems is printed, and changes no file.
-compare: compare-tool ## on Linux: benchmark Redis, Tarantool, etcd, PySyncObj and lua5.1, and update the docs, in 25 minutes; ROWS=regexp SYSTEMS=regexp FLAGS='-time 1h'; QUICK=1 only checks the setup
+compare: compare-tool ## on Linux: benchmark Redis, Tarantool, etcd, PySyncObj and lua5.1, and update the docs, within an hour; ROWS=regexp SYSTEMS=regexp FLAGS='-rounds 10'; QUICK=1 only checks the setup
 	@$(COMPARE) build -o $(CURDIR)/bin/etcd go.etcd.io/etcd/server/v3 || rm -f bin/etcd
 ifdef QUICK
 	@$(MAKE) --no-print-directory compare-check
 	@cp docs/reference/BENCHMARKS.md README.md bin
-	$(COMPARE_RUN) -page bin/BENCHMARKS.md -readme bin/README.md -accounts 5000 -rounds 1 -duration 100ms -rest 0
+	$(COMPARE_RUN) -page bin/BENCHMARKS.md -readme bin/README.md -accounts 5000 -rounds 1 -duration 100ms -rest 0 -error 0
 else ifneq ($(value ROWS)$(value SYSTEMS),)
 	$(COMPARE_RUN) -rows '$(value ROWS)' -systems '$(value SYSTEMS)' $(FLAGS)
 else

@@ -13,7 +13,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 )
 
@@ -126,56 +125,6 @@ func TestSelectTrials(t *testing.T) {
 	}
 }
 
-// In a default run, the four systems of each row of the README take their turns together, with the cluster
-// next to the single node. No cell is measured twice.
-func TestHeadlinesShareATrial(t *testing.T) {
-	all := regexp.MustCompile("")
-	trials := options{rows: all, systems: all}.selectTrials()
-	for _, h := range headlineRows {
-		found := slices.DeleteFunc(slices.Clone(trials), func(cells trial) bool {
-			return !slices.ContainsFunc(cells, func(c cell) bool { return c.isHeadline() && c.row == h.row })
-		})
-		if len(found) != 1 {
-			t.Fatalf("%s is in the trials %v, want one", h.label, found)
-		}
-		got := slices.DeleteFunc(found[0], func(c cell) bool { return !c.isHeadline() })
-		if want := each([]system{etcdDeployed, syncshDeployed, syncsh1, redis1}, h.of); !slices.Equal(got, want) {
-			t.Errorf("got the turns %v, want %v", got, want)
-		}
-	}
-}
-
-// The turns shrink so that the run ends on time. If even the shortest turns don't fit, the run takes
-// longer rather than drop a round.
-func TestRoundsShareTheTime(t *testing.T) {
-	run := func(_ context.Context, l load) (sample, error) {
-		time.Sleep(seconds(l.Seconds))
-		return sample{Ops: 1, Seconds: l.Seconds}, nil
-	}
-	inReadme, other := cell{system: syncsh1, row: row{counter, 1}}, cell{system: syncsh1, row: row{transfer, 1}}
-	for limit, want := range map[time.Duration][2]time.Duration{
-		0:                          {turnMin, turnMin},
-		36*time.Second + 6*turnGap: {9 * time.Second, 3 * time.Second},
-		time.Hour:                  {turnMax, turnMax},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			start := time.Now()
-			r := &report{options: options{rounds: 3, duration: turnMax}, samples: map[cell][]sample{}}
-			s := &schedule{report: r, clusters: []*cluster{{drivers: []driver{{system: syncsh1, run: run}}}},
-				trials: []trial{{inReadme}, {other}}, end: start.Add(limit), awaitIdle: func(time.Duration) { time.Sleep(turnGap) }, progress: func(string) {}}
-			if err := s.run(t.Context()); err != nil {
-				t.Fatal(err)
-			}
-			for i, c := range []cell{inReadme, other} {
-				got := each(r.samples[c], func(s sample) time.Duration { return seconds(s.Seconds) })
-				if !slices.Equal(got, slices.Repeat(want[i:i+1], 3)) {
-					t.Errorf("with a limit of %v, %v had the turns %v, want 3 of %v", limit, c, got, want[i])
-				}
-			}
-		})
-	}
-}
-
 func TestNumbersHaveTwoDigits(t *testing.T) {
 	for v, want := range map[float64]string{0.0123: "0.012", 0.1: "0.10", 0.996: "1.0", 9.96: "10", 99.6: "100", 352: "350", 88_400: "88,000"} {
 		if got := number(v); got != want {
@@ -184,48 +133,14 @@ func TestNumbersHaveTwoDigits(t *testing.T) {
 	}
 }
 
-// Ratios and the marks of losses must agree with the figures shown next to them. Both systems here print the
-// same rate overall, so neither loses, although syncsh is slower in the last round and by a third digit.
+// A ratio without an error must agree with the figures shown next to it.
 func TestRatiosAgreeWithTheFigures(t *testing.T) {
-	rounds := func(ops ...int64) []sample {
-		return each(ops, func(n int64) sample { return sample{Ops: n, Seconds: 1, P99: 0.001} })
-	}
-	r := &report{options: options{accounts: 100}, samples: map[cell][]sample{
-		{system: syncsh1, row: row{counter, 16}}: rounds(2000, 4000, 1000),
-		{system: redis1, row: row{counter, 16}}:  rounds(1000, 2000, 4030),
-	}, lua: map[string][]luaSample{}}
+	r := &report{options: options{accounts: 100}, lua: map[string][]luaSample{}}
 	for _, method := range luaMethods {
 		r.lua[method] = []luaSample{{0.00104, 0.00090}, {0.00104, 0.00102}}
 	}
-	for _, want := range []string{"| counter | 16 | ≈ 2,300 (1.0) | 2,300 (1.0) |", "| `sort` | 1.0 | 0.96 | 1.0 |"} {
-		if !strings.Contains(r.markdown(), want) {
-			t.Errorf("no %q in\n%s", want, r.markdown())
-		}
-	}
-}
-
-// A difference within its standard error is a tie, on the page and in the README.
-func TestTies(t *testing.T) {
-	for _, c := range []struct {
-		ours, theirs []int64
-		page, readme string
-	}{
-		{[]int64{1300, 1700, 2100}, []int64{1500, 1900, 2300}, "≈ 1,700 (1.0)", "≈ 1,700"},
-		{[]int64{1500, 1900, 2300}, []int64{1300, 1700, 2100}, "≈ 1,900 (1.0)", "≈ 1,900"},
-		{[]int64{1690, 1700, 1710}, []int64{1890, 1900, 1910}, "**1,700 (1.0)**", "1,700"},
-		{[]int64{1890, 1900, 1910}, []int64{1690, 1700, 1710}, "1,900 (1.0)", "1,900"},
-	} {
-		round := func(n int64) sample { return sample{Ops: n, Seconds: 1, P99: 0.001} }
-		r := &report{options: options{accounts: 100, rounds: 3}, samples: map[cell][]sample{
-			{system: syncsh1, row: row{counter, 1}}: each(c.ours, round),
-			{system: redis1, row: row{counter, 1}}:  each(c.theirs, round),
-		}}
-		if want := "| counter | 1 | " + c.page + " |"; !strings.Contains(r.markdown(), want) {
-			t.Errorf("no %q in\n%s", want, r.markdown())
-		}
-		if want := "at a time | " + c.readme + " |"; !strings.Contains(r.headlines(), want) {
-			t.Errorf("no %q in\n%s", want, r.headlines())
-		}
+	if want := "| `sort` | 1.0 | 0.96 | 1.0 |"; !strings.Contains(r.markdown(), want) {
+		t.Errorf("no %q in\n%s", want, r.markdown())
 	}
 }
 
@@ -255,12 +170,11 @@ func TestWriteReplacesOnlyItsPart(t *testing.T) {
 		page: {
 			"- etcd skipped",
 			"| read | 1,024 | 3 | 500 (0.25) |  |  |",
-			"- The README's rates were each measured for about 1.0 s.",
-			"| read | 1,024 | 1,000 (0.25) | **120,000 (0.25)** | 200,000 (0.25) |",
-			"| syncsh, 1 node, HTTP | 1,000 (0.25) | 1.0 | 20 | 2.0 |",
-			"| beside a mirror | 0.0083 | 5.0 |",
+			"| read | 1,024 | 120,000 (0.25) | 200,000 (0.25) | 0.62 |",
+			"| syncsh, 1 node, HTTP | 1,000 (0.25) | 1.0 | 30 | 3.0 |",
+			"| beside a mirror | 0.0081 | 5.0 |",
 		},
-		readme: {"| only reads, 1,024 in flight | 500 |  |\n", "| only reads, 1,024 in flight | 120,000 | 200,000 |\n"},
+		readme: {"| only reads, 1,024 in flight | 500 |  | 0.62 |\n"},
 	} {
 		data, _ := os.ReadFile(file)
 		text := string(data)
@@ -269,8 +183,8 @@ func TestWriteReplacesOnlyItsPart(t *testing.T) {
 				t.Errorf("no %q in\n%s", want, text)
 			}
 		}
-		if strings.Contains(text, "stale") || strings.Contains(text, string(etcd3)) {
-			t.Errorf("old text or a skipped system in\n%s", text)
+		if strings.Contains(text, "stale") || strings.Contains(text, string(pySyncObj3)) {
+			t.Errorf("old text or an empty table in\n%s", text)
 		}
 	}
 	svg, _ := os.ReadFile(filepath.Join(dir, chartFile))
@@ -331,10 +245,12 @@ func TestHeadlinesNameTheLosses(t *testing.T) {
 			datasets[0]:               {syncsh1: {atRest: 200, updateCPU: 10}, packedSyncsh: {atRest: 150, updateCPU: 13}, redis1: {atRest: 100}},
 			datasets[len(datasets)-1]: {syncsh1: {atRest: 410, updateCPU: 10}, packedSyncsh: {atRest: 170, updateCPU: 18}, redis1: {atRest: 100}},
 		},
+		objects:  []objectCost{{ours: 10, theirs: 10}, {ours: 30, theirs: 10}, {ours: 90, theirs: 10}},
+		capacity: pair{200_000, 900_000},
 	}
-	const want = "flat records take 2.0 times the resident memory that Redis needs, and nested ones 4.1 times.\n" +
-		"Packed, they take 1.5 and 1.7 times, and an update takes 1.3 and 1.8 times the CPU"
-	if !strings.Contains(r.headlines(), want) {
-		t.Errorf("no %q in\n%s", want, r.headlines())
+	for _, want := range []string{"3.0 times the CPU", "1.5 to 4.1 times as much memory as in Redis", "Tarantool holds 4.5 times as many"} {
+		if !strings.Contains(r.headlines(), want) {
+			t.Errorf("no %q in\n%s", want, r.headlines())
+		}
 	}
 }

@@ -138,6 +138,6 @@ func (r *report) writeDeployed(b *strings.Builder) {
 			}
 			ours, theirs := c.of(syncshDeployed), c.of(etcdDeployed)
 			return []string{string(c.workload), thousands(c.inFlight), thousands(connections),
-				r.rateAndLatency(ours), r.rateAndLatency(theirs), r.relative(r.rate, ours, theirs)}
+				r.rateAndLatency(ours), r.rateAndLatency(theirs), r.relative(sample.rate, ours, theirs)}
 		}))
 }

@@ -13,7 +13,7 @@
 // changes no file:
 //
 //	make compare ROWS='reads/1024' SYSTEMS='1 node'
-//	make compare ROWS=. FLAGS='-time 1h'
+//	make compare ROWS=. FLAGS='-rounds 10'
 //	make overload ROWS='^10$' SYSTEMS=Python
 //
 // A row of the main table is named like "counter/1". The other tables are deployed, connections, orders,
@@ -33,13 +33,16 @@
 // a turn, the run waits until the CPUs are idle, the file system is synced and fdatasync doesn't stall, so
 // that no system pays for another's snapshot or deleted files.
 //
-// The turns of the throughput tables share the time that the other tables leave, with 2 to 12 s each. The
-// README's rows get up to three times as long as the others, and all four systems of such a row run one after
-// the other. Three turns are at least as long as a busy node goes without a snapshot.
+// A turn of the throughput tables lasts 2 s, or 4 s in the README's rows. Three turns are at least as long
+// as a busy node goes without a snapshot.
 //
-// A rate is all operations divided by all the time, and a latency is the median of the rounds. Ratios
-// divide the figures as printed. The run fails if a request fails, or if the final counter or a checksum of
-// the balances differs from what was acknowledged.
+// A rate is all operations divided by all the time, and a latency is the median of the rounds. A ratio of
+// rates is the geometric mean of each round's ratio, which comes from neighbouring turns. The other tables'
+// ratios divide the figures as printed.
+//
+// The README's rows get at least six rounds, and then more until the median standard error of their
+// ratios is at most 8 %. If that would take over an hour, the run fails and changes no file. It also fails if a
+// request fails, or if the final counter or a checksum of the balances differs from what was acknowledged.
 //
 // # Connections and disks
 //

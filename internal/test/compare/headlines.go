@@ -4,13 +4,12 @@ package main
 
 import (
 	"fmt"
-	"maps"
 	"runtime"
 	"slices"
 	"strings"
 )
 
-// A headline is a row of the README's tables. Its cell lacks a system.
+// A headline is a row of the README's table. Its cell lacks a system.
 type headline struct {
 	label string
 	cell
@@ -33,53 +32,60 @@ func (c cell) isHeadline() bool {
 	return slices.Contains(headlineSystems, c.system) && slices.ContainsFunc(headlineRows, sameLoad)
 }
 
-// headlineCells returns those of the README's cells that were measured.
-func (r *report) headlineCells() []cell {
-	cells := slices.Collect(maps.Keys(r.samples))
-	return slices.DeleteFunc(cells, func(c cell) bool { return !c.isHeadline() })
+// headlineRatios returns those of the README's ratios that were measured.
+func (r *report) headlineRatios() (ratios []estimate) {
+	for _, h := range headlineRows {
+		for pair := range slices.Chunk(headlineSystems, 2) {
+			if e := r.divide(sample.rate, h.of(pair[0]), h.of(pair[1])); e.rounds > 0 {
+				ratios = append(ratios, e)
+			}
+		}
+	}
+	return ratios
 }
 
-// headlines returns the README's figures. Clusters and single nodes have a table each, because they
-// have different numbers of connections, and so don't compare with each other.
+// headlines returns the README's figures. It omits the single node's rates, because that node has
+// other connections and another disk than the cluster, so the two don't compare.
 func (r *report) headlines() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "These are operations per second, with durable writes and %s accounts. All servers and their Go clients share %d cores.\n",
-		thousands(r.accounts), runtime.NumCPU())
-	if noise := each(r.headlineCells(), r.noise); len(noise) > 0 && r.rounds > 1 {
-		fmt.Fprintf(&b, "The standard error is typically %.0f %%, and %s marks a tie.\n", 100*median(noise), tieMark)
+	caption := fmt.Sprintf("Writes are durable, there are %s accounts, and all servers and clients share %d cores. The clusters use encryption, and disks\n"+
+		"with a simulated delay of %d ms. A ratio above 1 means that syncsh is faster.", thousands(r.accounts), runtime.NumCPU(), syncDelay.Milliseconds())
+	if ratios := r.headlineRatios(); len(ratios) > 0 && ratios[0].rounds > 1 {
+		caption += fmt.Sprintf(" Its standard error is typically %.0f %%.", typicalError(ratios))
 	}
-	deployed := fmt.Sprintf("Three nodes as deployed, with encryption and a simulated disk delay of %d ms for each sync.\n"+
-		"The 1,024 requests come from three clients, one at each node:", syncDelay.Milliseconds())
-	r.writeHeadlineRates(&b, deployed, syncshDeployed, etcdDeployed)
-	r.writeHeadlineRates(&b, "One node on a local disk, without encryption. The 1,024 requests come from one client:", syncsh1, redis1)
+	head := []string{"workload", "three nodes, per second", "three nodes ÷ etcd", "one node ÷ Redis"}
+	writeTable(&b, caption, 1, head, each(headlineRows, func(h headline) []string {
+		times := func(ours, theirs system) string {
+			e := r.divide(sample.rate, h.of(ours), h.of(theirs))
+			if e.rounds == 0 {
+				return ""
+			}
+			return number(e.ratio)
+		}
+		return []string{h.label, r.figure(r.rate, h.of(syncshDeployed)), times(syncshDeployed, etcdDeployed), times(syncsh1, redis1)}
+	}))
 	b.WriteString("\n")
-	r.writeHeadlineMemory(&b)
+	r.writeLosses(&b)
 	return strings.TrimSpace(b.String()) + "\n"
 }
 
-func (r *report) writeHeadlineRates(b *strings.Builder, caption string, ours, theirs system) {
-	writeTable(b, caption, 1, []string{"workload", string(ours), string(theirs)}, each(headlineRows, func(h headline) []string {
-		rate := r.figure(r.rate, h.of(ours))
-		if r.against(h.of(ours), h.of(theirs)) == tie {
-			rate = tieMark + " " + rate
+// writeLosses writes the comparisons that rates don't show.
+func (r *report) writeLosses(b *strings.Builder) {
+	if r.objects != nil {
+		ratios := each(r.objects, func(c objectCost) float64 { return ratio(c.ours, c.theirs) })
+		fmt.Fprintf(b, "A call to a built-in object, such as a lock or a queue, typically takes %s times the CPU of its counterpart in Redis.\n", number(median(ratios)))
+	}
+	if r.records != nil {
+		var ratios []float64
+		for _, results := range r.records {
+			for _, s := range []system{syncsh1, packedSyncsh} {
+				ratios = append(ratios, ratio(results[s].atRest, results[redis1].atRest))
+			}
 		}
-		return []string{h.label, rate, r.figure(r.rate, h.of(theirs))}
-	}))
-}
-
-func (r *report) writeHeadlineMemory(b *strings.Builder) {
-	if r.records == nil {
-		return
+		fmt.Fprintf(b, "Records take %s to %s times as much memory as in Redis, depending on their shape and on how full the node is.\n",
+			number(slices.Min(ratios)), number(slices.Max(ratios)))
 	}
-	flat, nested := r.records[datasets[0]], r.records[datasets[len(datasets)-1]]
-	atRest := func(results map[system]recordsResult, s system) string {
-		return number(ratio(results[s].atRest, results[redis1].atRest))
+	if r.capacity != (pair{}) {
+		fmt.Fprintf(b, "In %d MiB, Tarantool holds %s times as many indexed rows as syncsh.\n", capacityMiB, number(ratio(r.capacity[1], r.capacity[0])))
 	}
-	cpu := func(results map[system]recordsResult) string {
-		return number(ratio(results[packedSyncsh].updateCPU, results[syncsh1].updateCPU))
-	}
-	fmt.Fprintf(b, "At rest after updates, unpacked flat records take %s times the resident memory that Redis needs, and nested ones %s times.\n",
-		atRest(flat, syncsh1), atRest(nested, syncsh1))
-	fmt.Fprintf(b, "Packed, they take %s and %s times, and an update takes %s and %s times the CPU of an unpacked one.\n",
-		atRest(flat, packedSyncsh), atRest(nested, packedSyncsh), cpu(flat), cpu(nested))
 }

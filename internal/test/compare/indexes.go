@@ -218,6 +218,9 @@ func (t *testbed) measureCapacity(r *report, title string, indexed bool) error {
 		return fmt.Errorf("after a restart: got %v rows and the error %v, want %v rows", kept, err, rows[0])
 	}
 	r.addIndexFigure(fmt.Sprintf("rows in %d MiB, %s", capacityMiB, title), rows)
+	if indexed {
+		r.capacity = rows
+	}
 	return nil
 }
 

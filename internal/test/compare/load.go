@@ -87,6 +87,9 @@ type sample struct {
 
 func (s sample) rate() float64 { return float64(s.Ops) / s.Seconds }
 
+// cpu returns the server's CPU time per operation, in microseconds.
+func (s sample) cpu() float64 { return 1e6 * s.CPU / float64(s.Ops) }
+
 // A driver puts load on a cluster in one way.
 type driver struct {
 	system system

@@ -39,6 +39,7 @@ type options struct {
 	rounds        int
 	duration      time.Duration
 	limit         time.Duration
+	errorMax      float64 // in percent
 	rest          time.Duration
 	overload      bool
 	loops         int // of the overload benchmark's slow method
@@ -74,7 +75,8 @@ func main() {
 	flag.IntVar(&o.accounts, "accounts", 1_000_000, "number of accounts and of records")
 	flag.IntVar(&o.rounds, "rounds", 3, "number of rounds that measure every row")
 	flag.DurationVar(&o.duration, "duration", turnMax, "longest duration of a measurement")
-	flag.DurationVar(&o.limit, "time", 22*time.Minute, "time from the start by which measurements end; the rows of throughput share what the other tables leave")
+	flag.DurationVar(&o.limit, "time", 58*time.Minute, "time from the start by which the README's added rounds must end")
+	flag.Float64Var(&o.errorMax, "error", 8, "typical standard error in `percent` that the README's ratios may have; 0 accepts any")
 	flag.DurationVar(&o.rest, "rest", 12*time.Second, "time from the last update of the records until memory counts as at rest")
 	flag.BoolVar(&o.overload, "overload", false, "run the overload benchmark, whose rows are loads such as '10' and whose systems are clients")
 	flag.IntVar(&o.loops, "loops", 1_000_000, "iterations of the overload benchmark's slow method")
@@ -82,8 +84,8 @@ func main() {
 	if o.overload && (o.duration <= callTimeout || o.loops < 1) {
 		log.Fatalf("compare: -overload requires a -duration over %v, and positive -loops", callTimeout)
 	}
-	if o.accounts < 2 || o.rounds < 1 || o.duration <= 0 || o.limit < 0 {
-		log.Fatal("compare: -accounts must be at least 2; -rounds and -duration must be positive; -time must not be negative")
+	if o.accounts < 2 || o.rounds < 1 || o.duration <= 0 || o.limit < 0 || o.errorMax < 0 {
+		log.Fatal("compare: -accounts must be at least 2; -rounds and -duration must be positive; -time and -error must not be negative")
 	}
 	if o.rows.String()+o.systems.String() != "" && o.page+o.readme != "" {
 		log.Fatal("compare: -page and -readme require a complete run, without -rows or -systems")

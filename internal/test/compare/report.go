@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log"
-	"maps"
 	"math"
 	"os"
 	"path/filepath"
@@ -45,6 +44,7 @@ type report struct {
 	skipped  []string
 	orders   []ordersResult // of syncsh and Tarantool
 	indexes  [][]string     // lines of their table
+	capacity pair           // indexed rows in capacityMiB
 	records  map[*dataset]map[system]recordsResult
 	tails    map[system]tails
 	objects  []objectCost
@@ -83,22 +83,7 @@ func (r *report) total(c cell) (sum sample) {
 
 func (r *report) rate(c cell) float64 { return r.total(c).rate() }
 
-// cpu returns the server's CPU time per operation, in microseconds.
-func (r *report) cpu(c cell) float64 { return 1e6 * r.total(c).CPU / float64(r.total(c).Ops) }
-
-// noise returns the standard error of a cell's rate as a fraction of it, or 0 if the cell
-// has fewer than two rounds.
-func (r *report) noise(c cell) float64 {
-	n := float64(len(r.samples[c]))
-	if n < 2 {
-		return 0
-	}
-	var variance float64
-	for _, s := range r.samples[c] {
-		variance += math.Pow(s.rate()/r.rate(c)-1, 2) / (n - 1)
-	}
-	return math.Sqrt(variance / n)
-}
+func (r *report) cpu(c cell) float64 { return r.total(c).cpu() }
 
 func (r *report) markdown() string {
 	var b strings.Builder
@@ -111,9 +96,9 @@ func (r *report) markdown() string {
 	fmt.Fprintf(&b, "- Host: %s.\n- Versions: %s.\n", r.host, strings.Join(versions, ", "))
 	fmt.Fprintf(&b, "- Run: %s, %s accounts, rounds: %d.", time.Now().Format(time.DateOnly), thousands(r.accounts), r.rounds)
 	b.WriteString("\n")
-	cells := slices.Collect(maps.Keys(r.samples))
-	r.writeSteadiness(&b, "The README's rates", r.headlineCells())
-	r.writeSteadiness(&b, "The other rates", slices.DeleteFunc(cells, cell.isHeadline))
+	if ratios := r.headlineRatios(); len(ratios) > 0 && ratios[0].rounds > 1 {
+		fmt.Fprintf(&b, "- The README's ratios had %d rounds. Their standard error is typically %.1f %%.\n", ratios[0].rounds, typicalError(ratios))
+	}
 	for _, line := range r.skipped {
 		fmt.Fprintf(&b, "- %s.\n", line)
 	}
@@ -133,17 +118,6 @@ func (r *report) markdown() string {
 	return b.String()
 }
 
-// writeSteadiness writes an item of a list that says how long some cells were measured, and how much their rounds differed.
-func (r *report) writeSteadiness(b *strings.Builder, subject string, cells []cell) {
-	if len(cells) == 0 || r.rounds < 2 {
-		return
-	}
-	durations := each(cells, func(c cell) float64 { return r.total(c).Seconds })
-	noise := each(cells, r.noise)
-	fmt.Fprintf(b, "- %s were each measured for about %s s. Their standard error is typically %.0f %%, at most %.0f %%.\n",
-		subject, number(median(durations)), 100*median(noise), 100*slices.Max(noise))
-}
-
 // writeTable writes a caption and a table of figures. It omits lines in which all but the
 // given number of label columns are empty, and writes nothing if no line is left.
 func writeTable(b *strings.Builder, caption string, labels int, head []string, lines [][]string) {
@@ -151,7 +125,10 @@ func writeTable(b *strings.Builder, caption string, labels int, head []string, l
 	if len(lines) == 0 {
 		return
 	}
-	fmt.Fprintf(b, "\n%s\n\n| %s |\n|---|%s\n", caption, strings.Join(head, " | "), strings.Repeat("--:|", len(head)-1))
+	if caption != "" {
+		fmt.Fprintf(b, "\n%s\n", caption)
+	}
+	fmt.Fprintf(b, "\n| %s |\n|---|%s\n", strings.Join(head, " | "), strings.Repeat("--:|", len(head)-1))
 	for _, line := range lines {
 		fmt.Fprintf(b, "| %s |\n", strings.Join(line, " | "))
 	}
@@ -173,14 +150,6 @@ func (r *report) rateAndLatency(c cell) string {
 	return fmt.Sprintf("%s (%s)", number(r.rate(c)), number(median(each(r.samples[c], func(s sample) float64 { return s.P99 * 1e3 }))))
 }
 
-// relative formats the ratio of two cells' figures, or returns "" unless both were measured.
-func (r *report) relative(of func(cell) float64, c, base cell) string {
-	if r.samples[c] == nil || r.samples[base] == nil || c == base {
-		return ""
-	}
-	return number(ratio(of(c), of(base)))
-}
-
 // ratio divides two figures as they are printed, so that a reader gets the same result.
 func ratio(a, b float64) float64 { return printed(a) / printed(b) }
 
@@ -194,82 +163,37 @@ func printed(v float64) float64 {
 	return f
 }
 
+// writeRates writes a table for each configuration of syncsh, beside the system that it is compared with.
 func (r *report) writeRates(b *strings.Builder) {
-	const caption = "On the host's own disk, without encryption. Operations per second, with the 99th percentile of latency in milliseconds.\n" +
-		"**Bold** marks where syncsh has a lower rate than the system to its right, and " + tieMark + " a difference within the error:"
-	columns := slices.DeleteFunc(slices.Clone(systems), func(s system) bool { return !r.measured(s) })
-	head := append([]string{"workload", "in flight"}, each(columns, func(s system) string { return string(s) })...)
-	writeTable(b, caption, 2, head, each(rows, func(at row) []string {
-		line := []string{string(at.workload), thousands(at.inFlight)}
-		for _, s := range columns {
-			c := cell{system: s, row: at}
-			text := r.rateAndLatency(c)
-			switch r.against(c, peerOf(c)) {
-			case loss:
-				text = "**" + text + "**"
-			case tie:
-				text = tieMark + " " + text
-			}
-			line = append(line, text)
+	caption := "On the host's own disk, without encryption. Operations per second, with the 99th percentile of latency in milliseconds:"
+	for pair := range slices.Chunk(systems, 2) {
+		if !slices.ContainsFunc(pair, r.measured) {
+			continue
 		}
-		return line
-	}))
-}
-
-// peerOf returns the cell that one of syncsh's in the main table is compared with, and for any other, one
-// that is never measured.
-func peerOf(c cell) cell {
-	i := slices.Index(systems, c.system)
-	if i%2 == 1 {
-		return cell{}
-	}
-	return c.of(systems[i+1])
-}
-
-// A standing is the result of comparing the rates of two cells.
-type standing int
-
-const (
-	notCompared standing = iota
-	loss
-	tie
-	win
-)
-
-const tieMark = "≈"
-
-// against compares the printed rate of a cell with that of another. They are tied if they differ by no more
-// than the standard error of their difference.
-func (r *report) against(c, peer cell) standing {
-	if r.samples[c] == nil || r.samples[peer] == nil {
-		return notCompared
-	}
-	difference := printed(r.rate(c)) - printed(r.rate(peer))
-	standardError := math.Hypot(r.noise(c)*r.rate(c), r.noise(peer)*r.rate(peer))
-	switch {
-	case math.Abs(difference) <= standardError:
-		return tie
-	case difference < 0:
-		return loss
-	default:
-		return win
+		head := []string{"workload", "in flight", string(pair[0]), string(pair[1]), "ratio"}
+		writeTable(b, caption, 2, head, each(rows, func(at row) []string {
+			ours, theirs := cell{system: pair[0], row: at}, cell{system: pair[1], row: at}
+			return []string{string(at.workload), thousands(at.inFlight),
+				r.rateAndLatency(ours), r.rateAndLatency(theirs), r.relative(sample.rate, ours, theirs)}
+		}))
+		caption = ""
 	}
 }
 
 func (r *report) writeConnections(b *strings.Builder) {
-	native, redis := connectionsTrial[0], connectionsTrial[2]
+	native, redis := connectionsTrial[0], connectionsTrial[1]
 	writeTable(b, fmt.Sprintf("Transfers from %d connections, with one request in flight on each:", native.inFlight), 1,
 		[]string{"server", "per second (p99 in ms)", "÷ Redis", "server CPU per transfer, µs", "÷ syncsh's native protocol"},
 		each(connectionsTrial, func(c cell) []string {
-			return []string{fmt.Sprint(c.system, ", ", c.setup), r.rateAndLatency(c), r.relative(r.rate, c, redis), r.figure(r.cpu, c), r.relative(r.cpu, c, native)}
+			return []string{fmt.Sprint(c.system, ", ", c.setup), r.rateAndLatency(c), r.relative(sample.rate, c, redis), r.figure(r.cpu, c), r.relative(sample.cpu, c, native)}
 		}))
 }
 
 func (r *report) writeObservers(b *strings.Builder) {
-	writeTable(b, "The transfers on one syncsh node while another client follows a value that they don't change, relative to the first table:", 1,
+	writeTable(b, "The transfers on one syncsh node while another client follows a value that they don't change, relative to those without one:", 1,
 		[]string{"transfers", "per second", "server CPU per transfer"},
 		each(observed, func(c cell) []string {
-			return []string{string(c.setup), r.relative(r.rate, c, unobserved), r.relative(r.cpu, c, unobserved)}
+			return []string{string(c.setup), r.relative(sample.rate, c, unobserved), r.relative(sample.cpu, c, unobserved)}
 		}))
 }
 

@@ -4,21 +4,23 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 )
 
 const (
-	// turnMax is how long one measurement lasts if there is enough time.
+	// turnMax is the default limit for a measurement, and for the wait before it.
 	turnMax = 12 * time.Second
-	// turnMin is how long it lasts at least. A busy node writes a snapshot after applying calls for 6 s,
-	// so three shorter turns could all miss it, and be faster than users find.
-	turnMin = 2 * time.Second
-	// turnGap is about how long it takes to end one measurement and start the next.
-	turnGap = 400 * time.Millisecond
-	// headlineWeight is how many times longer the turns of the README's rows are than the others.
-	headlineWeight = 3
+	// ordinaryTurn is how long a rate is measured in each round. A busy node writes a snapshot after applying
+	// calls for 6 s, so three shorter turns could all miss it, and be faster than users find.
+	ordinaryTurn = 2 * time.Second
+	// headlineTurn is the same for the README's rows. In longer turns, the host's speed would drift further
+	// between the two sides of a ratio.
+	headlineTurn = 4 * time.Second
+	// headlineRoundsMin keeps a few rounds that agree by chance from ending the run.
+	headlineRoundsMin = 6
 )
 
 // A row is a line of the main tables.
@@ -52,16 +54,22 @@ func (c cell) String() string { return fmt.Sprintf("%s: %v %s", c.system, c.row,
 // so that a drift in the host's speed affects them equally.
 type trial []cell
 
-// weight returns the share of the time that each of the trial's turns gets.
-func (t trial) weight() int {
+// turn returns how long each of the trial's cells is measured in a round.
+func (t trial) turn() time.Duration {
 	if slices.ContainsFunc(t, cell.isHeadline) {
-		return headlineWeight
+		return headlineTurn
 	}
-	return 1
+	return ordinaryTurn
+}
+
+// headlines returns the trial's cells that the README shows.
+func (t trial) headlines() trial {
+	return slices.DeleteFunc(slices.Clone(t), func(c cell) bool { return !c.isHeadline() })
 }
 
 var (
-	connectionsTrial = trial{{syncsh1, ownConns, row{transfer, 50}}, {syncsh1, overHTTP, row{transfer, 50}}, {redis1, ownConns, row{transfer, 50}}}
+	// Redis is in the middle, since both of the others are divided by it.
+	connectionsTrial = trial{{syncsh1, ownConns, row{transfer, 50}}, {redis1, ownConns, row{transfer, 50}}, {syncsh1, overHTTP, row{transfer, 50}}}
 
 	// The observed cells run in the trial of the unobserved one, which is in the main table.
 	unobserved = cell{system: syncsh1, row: row{transfer, 1024}}
@@ -92,23 +100,6 @@ func (o options) selectTrials() (trials []trial) {
 	for _, c := range deployedLoads {
 		add("deployed", trial{c.of(etcdDeployed), c.of(syncshDeployed)})
 	}
-	return joinHeadlines(trials)
-}
-
-// joinHeadlines makes one trial of each row of the README. Readers compare its cluster with its single
-// node too, so those two take consecutive turns.
-func joinHeadlines(trials []trial) []trial {
-	indexOf := func(c cell) int {
-		return slices.IndexFunc(trials, func(t trial) bool { return slices.Contains(t, c) })
-	}
-	for _, h := range headlineRows {
-		deployed := indexOf(h.of(syncshDeployed))
-		single := indexOf(h.of(syncsh1))
-		if deployed >= 0 && single >= 0 {
-			trials[single] = slices.Concat(trials[deployed], trials[single])
-			trials = slices.Delete(trials, deployed, deployed+1)
-		}
-	}
 	return trials
 }
 
@@ -122,27 +113,48 @@ type schedule struct {
 	progress  func(step string)
 }
 
-// run measures everything in each round. The turns share the time that remains, but all rounds are
-// completed even if that exceeds the time limit.
+var errNoisy = errors.New("the host's speed varies too much, so no file was changed")
+
+// run measures everything in each of the given rounds, even beyond the time limit. For the README, it
+// then adds rounds of its rows until their ratios are precise enough.
 func (s *schedule) run(ctx context.Context) error {
-	turnsLeft := s.rounds * len(slices.Concat(s.trials...))
-	weightLeft := 0
-	for _, t := range s.trials {
-		weightLeft += s.rounds * len(t) * t.weight()
-	}
-	for round := 0; turnsLeft > 0; round++ {
-		for _, t := range s.trials {
-			timeLeft := time.Until(s.end) - time.Duration(turnsLeft)*turnGap
-			share := timeLeft * time.Duration(t.weight()) / time.Duration(weightLeft)
-			turn := min(max(share, turnMin), s.duration)
-			if err := s.measure(ctx, inTurns(t, round), turn); err != nil {
-				return err
-			}
-			turnsLeft -= len(t)
-			weightLeft -= len(t) * t.weight()
+	for round := range s.rounds {
+		if err := s.runRound(ctx, s.trials, round); err != nil {
+			return err
 		}
-		s.progress(fmt.Sprint("finished round ", round+1))
 	}
+	if s.readme == "" || s.errorMax == 0 {
+		return nil
+	}
+	if len(s.headlineRatios()) == 0 {
+		return errors.New("the README's ratios need etcd or Redis")
+	}
+	var longest time.Duration // of the added rounds
+	for round := s.rounds; ; round++ {
+		typical := typicalError(s.headlineRatios())
+		if round >= headlineRoundsMin && typical <= s.errorMax {
+			return nil
+		}
+		standing := fmt.Sprintf("after %d rounds, the README's ratios have a typical error of %.1f %%", round, typical)
+		if time.Until(s.end) <= longest {
+			return fmt.Errorf("%w: %s; they need at least %d rounds and at most %g %%", errNoisy, standing, headlineRoundsMin, s.errorMax)
+		}
+		s.progress(standing)
+		start := time.Now()
+		if err := s.runRound(ctx, each(s.trials, trial.headlines), round); err != nil {
+			return err
+		}
+		longest = max(longest, time.Since(start))
+	}
+}
+
+func (s *schedule) runRound(ctx context.Context, trials []trial, round int) error {
+	for _, t := range trials {
+		if err := s.measure(ctx, inTurns(t, round), min(t.turn(), s.duration)); err != nil {
+			return err
+		}
+	}
+	s.progress(fmt.Sprint("finished round ", round+1))
 	return nil
 }
 
