@@ -29,7 +29,7 @@ func newPlay() *cobra.Command {
 		Long: `Runs a cluster in slow motion on a web page. Type calls and watch their messages,
 power off a node, partition the network, or edit and deploy an object. The nodes
 run the real code in a simulation inside this process, and nothing is saved.
-docs/PLAY.md suggests experiments.
+The page suggests experiments, and docs/PLAY.md explains what it shows.
 
 Opens the page in your browser and prints its URL, which contains a secret. The
 page is reachable only from this host, and code typed there has no access to the

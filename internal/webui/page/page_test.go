@@ -175,6 +175,28 @@ func TestGuidedTour(t *testing.T) {
 	}
 }
 
+// A visitor can read an experiment and watch the log at the same time.
+func TestExperimentsBesideTheLog(t *testing.T) {
+	t.Parallel()
+	b := openBrowser(t, startPlayground(t), 1280, 720, false)
+	b.awaitStep(1)
+	const instructions = `document.querySelector("#experiments details p")`
+	b.awaitTrue(`!` + instructions + `.checkVisibility()`)
+	b.run(`for i = 1, 12 do kv:set("k", i) end return "filled"`)
+	b.awaitTrue(`document.querySelector("#out pre:last-child")?.textContent === '"filled"'`)
+	b.click(`document.querySelector("#experiments summary")`)
+	b.click(`document.querySelector("#experiments details summary")`)
+	b.run(b.eval(instructions + `.querySelector("code").textContent`).(string))
+	b.awaitTrue(`document.querySelector("#out pre:last-child")?.textContent === "1"`)
+	b.awaitTrue(instructions + `.checkVisibility() && document.getElementById("log").clientHeight > 200`)
+	if b.eval(`$("log").scrollTop > 0`) != true {
+		t.Error("the log shows its first entries, want it to follow the newest")
+	}
+	b.checkTextVisible()
+	b.saveScreenshot("experiments.png")
+	b.checkNoConsoleErrors()
+}
+
 // replaceInEditor replaces the first occurrence of old in the playground's editor, as a user would
 // by selecting it and typing the replacement.
 func (b *browser) replaceInEditor(old, replacement string) {

@@ -52,7 +52,7 @@ const (
 // if the node has written it.
 const lastRowMarkers = `(log.at(-1)?.on || "")`
 
-// TestPictures takes the documentation's screenshots from the experiments in
+// TestPictures takes the screenshots of the playground's experiments for
 // docs/PLAY.md. Run it with "make screenshots". It needs the font Inter
 // (Debian: fonts-inter).
 func TestPictures(t *testing.T) {

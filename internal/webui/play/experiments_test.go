@@ -8,8 +8,8 @@ import (
 	"github.com/syncsh/syncsh/internal/test/effort"
 )
 
-// The tests in this file perform the experiments that docs/PLAY.md suggests. They check that the
-// playground shows the outcome that the document describes.
+// The tests in this file perform the experiments that ../page/page.html suggests. They check that the
+// playground shows the outcome that the page describes.
 
 // otherNodes returns all nodes except the named one.
 func (g *fakePage) otherNodes(name string) (names []string) {
