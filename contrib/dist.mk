@@ -40,7 +40,7 @@ EXAMPLES += $(wildcard $(addprefix examples/*/*.,md lua go py ts tsx html css co
 
 # The manual, with the files outside docs/ that it links to.
 MANUAL := docs README.md CHANGELOG.md CONTRIBUTING.md LICENSE contrib/README.md contrib/haproxy
-MANUAL += sdk/python/README.md sdk/typescript/README.md scripts/spec $(EXAMPLES)
+MANUAL += sdk/README.md sdk/python/README.md sdk/typescript/README.md scripts/spec $(EXAMPLES)
 
 # Man pages, the manual, shell completions and the licenses of the dependencies, laid out as under /usr/share.
 share: build man

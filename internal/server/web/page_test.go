@@ -14,8 +14,8 @@ import (
 )
 
 // docs/HTTP.md must match the server. The document must have an anchor for each error code, because
-// error responses link to it. It must also have an example command for each route, and state the
-// current limits.
+// error responses link to it. It must also list each route, and state the current limits. Each
+// route needs an example command, there or in sdk/README.md.
 func TestHTTPDocMatchesServer(t *testing.T) {
 	text, err := os.ReadFile("../../../docs/HTTP.md")
 	if err != nil {
@@ -25,7 +25,12 @@ func TestHTTPDocMatchesServer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	forClients, err := os.ReadFile("../../../sdk/README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
 	page := string(text)
+	examples := page + string(forClients)
 	codes := []string{noLogin("").Code}
 	for _, c := range slices.Collect(maps.Keys(statuses)) {
 		codes = append(codes, c.String())
@@ -45,7 +50,7 @@ func TestHTTPDocMatchesServer(t *testing.T) {
 		t.Errorf("%d requests were found", len(routes))
 	}
 	for _, r := range routes {
-		if !strings.Contains(page, "`"+r[1]+" "+r[2]) || !regexp.MustCompile(`(?m)^\$ .*curl .*:7400`+regexp.QuoteMeta(r[2])).MatchString(page) {
+		if !strings.Contains(page, "`"+r[1]+" "+r[2]) || !regexp.MustCompile(`(?m)^\$ .*curl .*:7400`+regexp.QuoteMeta(r[2])).MatchString(examples) {
 			t.Errorf("%s %s is not there, or no command asks it", r[1], r[2])
 		}
 	}

@@ -50,3 +50,9 @@ func TestHTTPPage(t *testing.T) {
 		t.Errorf("%d steps and %d nodes: are the blocks not recognised?", steps, nodes)
 	}
 }
+
+// TestSDKPage follows a mirror and a shared stream with the requests in sdk/README.md.
+func TestSDKPage(t *testing.T) {
+	t.Parallel()
+	runWithOneNode(t, "sdk/README.md", 15)
+}
