@@ -54,7 +54,7 @@ nfpms:
     license: Apache-2.0
     section: database
     description: |-
-      shell for replicated objects
+      replicated in-memory database whose transactions are Lua methods
       Write an object in Lua, and every node of a Raft cluster holds the same copy.
       One binary is the server, the command-line client and the REPL.
     contents:

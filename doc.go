@@ -1,5 +1,5 @@
 // Package syncsh embeds a syncsh node in a Go program, so that the program's own processes
-// are the cluster.
+// are the cluster. syncsh is a replicated in-memory database whose transactions are Lua methods.
 //
 //	n, err := syncsh.Start(ctx, syncsh.Config{
 //		Name: "a", Dir: "data", Addr: "127.0.0.1:7400", Join: peers, Expect: 3,

@@ -1,4 +1,5 @@
-// Package client is the Go client for a syncsh cluster.
+// Package client is the Go client for syncsh, a replicated in-memory database whose
+// transactions are Lua methods.
 //
 //	c, err := client.Dial(ctx, client.Config{Addrs: []string{"127.0.0.1:7400"}})
 //	if err != nil {

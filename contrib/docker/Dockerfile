@@ -10,6 +10,7 @@ RUN CGO_ENABLED=0 go build -trimpath -pgo=cmd/syncsh/cpu.pgo -ldflags "-s -w -X 
  && mkdir /out/licenses && cp LICENSE /out/licenses && go run ./contrib/licenses linux >/out/licenses/THIRD_PARTY_LICENSES
 
 FROM scratch
+LABEL org.opencontainers.image.description="A replicated in-memory database whose transactions are Lua methods"
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
 COPY --from=build /out/bin /bin
 COPY --from=build /out/licenses /licenses

@@ -7,6 +7,8 @@ function Seats.replicated:book(n)           -- atomic, on every node, in the sam
   if n < 1 then error("book at least one") end
   if n > self.left then error("sold out") end
   self.left = self.left - n
+  self.sales = self.sales or {}
+  table.insert(self.sales, {seats = n})
   return self.left
 end
 
