@@ -33,6 +33,7 @@ const (
 	Fits
 	// Excused admits a transaction that adds no data, and yet counts more: it turns a boolean into a number, or
 	// moves an entry into a table that is then too large for its discount. Programs rely on such calls at a full quota.
+	// It also admits one that replaces index entries with other data, of up to their length plus 64 bytes each.
 	Excused
 	// Overdrawn admits a reservation, since a queue shrinks only after it has grown. Calls that only add data can't
 	// use the overdraft, so producers can't take it from the workers. But nothing makes a reservation return its bytes,
@@ -58,7 +59,8 @@ func (l *Limits) Admit(tx Transaction, e Excess) Verdict {
 func (l *Limits) base(e Excess) int64 { return cmp.Or(l.Cap, e.Exceeded, l.InEffect()) }
 
 // excusedMax limits the excused growth. Without a limit, calls could lose a discount, trade it back for
-// data, and repeat that forever.
+// data, and repeat that forever. The limit is a sixteenth of the quota. A lowered quota may be exceeded by up to
+// two thirds, as long as the state stays within the default.
 func (l *Limits) excusedMax(e Excess) int64 {
 	base := l.base(e)
 	// No table's discount is as much as two thirds of its size, so calls that add no data need no more.
