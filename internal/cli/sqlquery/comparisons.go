@@ -2,6 +2,8 @@ package sqlquery
 
 // This file finds the comparisons in the text of a query.
 
+import "slices"
+
 // A comparison has two operands. IN, BETWEEN and CASE make one for each of their values.
 type comparison struct {
 	left, right operand
@@ -157,10 +159,14 @@ func (ts tokens) cutOperand() (first, rest tokens) {
 		}
 		isCall := ts[i].isName() && ts.at(i+1).is("(")
 		isBlob := ts[i].is("x") && ts.at(i+1).kind == stringToken
-		if isCall || isBlob {
-			i++
+		switch {
+		case isCall:
+			i = ts.afterCall(i)
+		case isBlob:
+			i += 2
+		default:
+			i = ts.after(i)
 		}
-		i = ts.after(i)
 		if next := ts.at(i); !next.is(arithmetic...) && !next.is(".", "||", "->", "->>", "collate") {
 			return ts[:i], ts[i:]
 		}
@@ -177,9 +183,18 @@ func (t token) beginsTerm() bool {
 	return true
 }
 
+// afterCall returns the position that follows the call at i, and its FILTER.
+func (ts tokens) afterCall(i int) int {
+	end := ts.after(i + 1)
+	if ts.at(end).is("filter") && ts.at(end+1).is("(") {
+		return ts.after(end + 1)
+	}
+	return end
+}
+
 // isCall reports whether the tokens are a call of one of the functions.
 func (ts tokens) isCall(functions ...string) bool {
-	return ts.at(0).is(functions...) && ts.skip(1).isEnclosed()
+	return ts.at(0).is(functions...) && ts.at(1).is("(") && ts.afterCall(0) == len(ts)
 }
 
 // isNumeric reports whether an operand is a number or NULL, whatever it reads.
@@ -192,10 +207,41 @@ func (ts tokens) isNumeric() bool {
 	return ts.isCall("count", "sum", "total", "avg", "median", "round", "unixepoch")
 }
 
+// numericFunctions are those that return a number or NULL, and that isNumeric doesn't know.
+var numericFunctions = slices.Concat(percentiles, []string{
+	"var_pop", "var_samp", "stddev_pop", "stddev_samp", "skewness_pop", "skewness_samp", "kurtosis_pop", "kurtosis_samp",
+	"covar_pop", "covar_samp", "corr", "regr_r2", "regr_sxx", "regr_syy", "regr_sxy", "regr_avgx", "regr_avgy", "regr_slope",
+	"regr_intercept", "regr_count", "every", "some", "bit_and", "bit_or", "bit_xor",
+	"abs", "sign", "floor", "ceil", "ceiling", "trunc", "mod", "sqrt", "cbrt", "pow", "power", "exp", "ln", "log", "log2", "log10",
+	"sin", "cos", "tan", "cot", "asin", "acos", "atan", "atan2", "sinh", "cosh", "tanh", "asinh", "acosh", "atanh", "degrees", "radians",
+	"length", "octet_length", "instr", "unicode", "julianday", "json_array_length",
+})
+
+// computesNumber is like isNumeric, but knows more forms. It is for operands whose values can't be looked up, such as
+// abs(sum(x)). For the others, the values lead to better advice.
+func (ts tokens) computesNumber() bool {
+	switch {
+	case ts.isNumeric(), ts.isCall(numericFunctions...):
+		return true
+	case ts.at(0).is("-"), ts.at(0).isNumber():
+		return ts.find("||", "->", "->>") == len(ts)
+	case ts.isCall("nullif"):
+		return ts.inside(1).split(",")[0].computesNumber()
+	case ts.isCall("min", "max"):
+		return !slices.ContainsFunc(ts.inside(1).split(","), func(argument tokens) bool { return !argument.computesNumber() })
+	}
+	return false
+}
+
+// isNumber reports whether t is a number, or the part before its point.
+func (t token) isNumber() bool {
+	return t.kind == otherToken && t.text != "" && '0' <= t.text[0] && t.text[0] <= '9'
+}
+
 // unwrapped returns the part of an operand that supplies its values. That of (select max(x) from t) is x.
 func (o operand) unwrapped() operand {
 	switch {
-	case o.text.isCall("min", "max") && len(o.text.inside(1).split(",")) == 1:
+	case o.text.isCall("min", "max", "mode") && len(o.text.inside(1).split(",")) == 1:
 		return operand{o.text.inside(1), o.scope}.unwrapped()
 	case !o.text.isEnclosed():
 		return o

@@ -8,6 +8,8 @@ package sqlquery
 //
 // Indexes change the order of the rows, so a query with a LIMIT but no ORDER BY doesn't get them in this way. Its early
 // pages would be cut from one order, and its later, slower pages from another.
+//
+// The table on the right of a right or full join is indexed at once, because SQLite would always scan it for each row.
 
 import (
 	"context"
@@ -76,6 +78,9 @@ func (d *database) answerWithIndexes(conditions []condition, columns []string, o
 		return err
 	}
 	compared, joined := equalities(conditions)
+	if err := d.indexRightOperands(plan, joined); err != nil {
+		return err
+	}
 	if slices.ContainsFunc(plan, planStep.isCorrelated) { // SQLite makes no index for such a subquery
 		err = d.createIndexes(d.mentionedColumns())
 	} else if steps := d.stepsPerValue(plan, joined); steps > 0 && !d.tokens.hasUnorderedLimit() {
@@ -92,6 +97,29 @@ func (d *database) answerWithIndexes(conditions []condition, columns []string, o
 		return err
 	}
 	return d.answer(columns, out)
+}
+
+// indexRightOperands indexes the joined columns of each large table on the right of a right or full join. SQLite would
+// copy its view instead of reading through it, which leaves the indexes of the stored table unused.
+func (d *database) indexRightOperands(plan []planStep, joined []origin) error {
+	var columns []origin
+	for _, o := range joined {
+		isOperand := func(s planStep) bool { return folded(s.text) == folded("RIGHT-JOIN "+o.table.name) }
+		if o.table.size <= smallRows || !slices.ContainsFunc(plan, isOperand) {
+			continue
+		}
+		columns = append(columns, o)
+		if o.table.materialized {
+			continue
+		}
+		if err := d.materialize(o.table); err != nil {
+			return err
+		}
+	}
+	if columns == nil {
+		return nil
+	}
+	return d.indexForJoins(columns)
 }
 
 // hasUnorderedLimit reports whether a statement or one of its subqueries has a LIMIT without an ORDER BY.
@@ -167,9 +195,18 @@ func (d *database) createIndexes(columns []origin) error {
 	var script strings.Builder
 	for _, o := range columns {
 		index := tableName{o.table.schema, o.column + " of " + o.table.name}
-		fmt.Fprintf(&script, "create index %s on %s (%s);", index, quoted(o.table.stored().name), o.column)
+		fmt.Fprintf(&script, "create index if not exists %s on %s;", index, o.indexed())
 	}
 	return d.conn.Exec(script.String() + "analyze")
+}
+
+// indexed returns the table and the column that the query reads for o, as CREATE INDEX writes them.
+func (o origin) indexed() string {
+	t := o.table
+	if t.materialized {
+		return fmt.Sprintf("%s (%s)", quoted(t.name), quoted(t.columns[slices.Index(t.sources, o.column)]))
+	}
+	return fmt.Sprintf("%s (%s)", quoted(t.stored().name), o.column)
 }
 
 // indexForJoins creates indexes that serve only for lookups. To group rows in the order of an index, SQLite would

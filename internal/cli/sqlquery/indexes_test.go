@@ -19,6 +19,17 @@ func (c *stepCounter) Err() error {
 	return nil
 }
 
+// checkSteps is like check, and also limits the query's instructions.
+func (f *fixture) checkSteps(text, want string, stepsMax int) {
+	f.t.Helper()
+	f.rows = nil
+	counter := &stepCounter{Context: f.ctx}
+	f.must(Query{Text: text, Source: f.source(), Progress: f}.Run(counter, f))
+	if got := strings.Join(f.rows, ";"); got != want || counter.steps > stepsMax {
+		f.t.Errorf("%s: got %s in %d steps, want %s in at most %d", text, got, counter.steps, want, stepsMax)
+	}
+}
+
 func TestJoinsStayLinear(t *testing.T) {
 	const stepsMax = 8_000_000 // less than one for each pair of rows
 	f := newFixture(t, "a", "self.t = {} for i = 1, 3000 do self.t[i] = {id = i, up = i, kind = i % 2} end")
@@ -31,12 +42,7 @@ func TestJoinsStayLinear(t *testing.T) {
 		"select count(*) / n" + either + ", (select sum(kind) n from a.t) where x.kind in (0, 1) group by x.kind":        "1;1",
 		"select count(*) from a.t x join a.t y on y.id = x.id join a.t z on z.id = y.up where x.kind = 1 and z.kind = 1": "1500",
 	} {
-		f.rows = nil
-		counter := &stepCounter{Context: f.ctx}
-		f.must(Query{Text: text, Source: f.source(), Progress: f}.Run(counter, f))
-		if got := strings.Join(f.rows, ";"); got != want || counter.steps > stepsMax {
-			t.Errorf("%s: got %s in %d steps, want %s in at most %d", text, got, counter.steps, want, stepsMax)
-		}
+		f.checkSteps(text, want, stepsMax)
 	}
 }
 
@@ -58,5 +64,30 @@ for i = 1, 200 do self.c[i] = {n = i} end`)
 		if !slices.Equal(got, want) {
 			t.Errorf("%s: the pages have %d distinct rows, want %d", format, len(slices.Compact(got)), len(want))
 		}
+	}
+}
+
+// Unmatched rows stay, 7 differs from '7', and the other uses of the right table still get their indexes.
+func TestRightAndFullJoinsStayLinear(t *testing.T) {
+	const stepsMax = 2_000_000 // less than one for each pair of rows
+	f := newFixture(t, "a", `self.users, self.orders = {}, {}
+for i = 1, 1500 do
+  self.users[i] = {id = i, boss = i % 50 + 1}
+  self.orders[i] = {user = i % 10 == 0 and tostring(i) or i + 100, id = i}
+end`)
+	const users = " join a.users u on u.id = o.user"
+	for text, want := range map[string]string{
+		"select count(*), count(user) from a.orders o right" + users:                                                    "1500,1260",
+		"select count(*), count(user) from a.orders o full outer" + users:                                               "1740,1500",
+		"select u.* from a.orders o full" + users + " order by u.id desc limit 1":                                       "1500,1,1500",
+		"select u.id from a.orders o right" + users + " where user is null limit 2":                                     "1;2",
+		"select count(*) from a.orders right join a.users using (id)":                                                   "1500",
+		"select count(*) from a.users x full join a.users y on y.id = x.boss":                                           "2950",
+		"select count(*) from a.orders o right" + users + " or u.id = o.id":                                             "2760",
+		"select count(*) from a.users b join a.orders o on o.id = b.id right" + users:                                   "1500",
+		"select count(*) from a.orders o right" + users + " join a.users b on b._key = u.boss or b.boss = -u.id":        "1500",
+		"select count(*) from a.orders o right" + users + " where exists (select 1 from a.users b where b.boss = u.id)": "50",
+	} {
+		f.checkSteps(text, want, stepsMax)
 	}
 }

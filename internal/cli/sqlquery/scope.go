@@ -11,6 +11,7 @@ import (
 type scope struct {
 	outer   *scope
 	with    tokens // the WITH clause before it, if any
+	text    tokens // without ORDER BY and LIMIT, which may belong to a compound
 	results []tokens
 	from    []fromItem
 }
@@ -31,7 +32,7 @@ var (
 
 // newScope describes a SELECT that begins with that keyword.
 func newScope(outer *scope, with, text tokens) *scope {
-	s := &scope{outer: outer, with: with}
+	s := &scope{outer: outer, with: with, text: text[:text.find("order", "limit", ";")]}
 	text = text[:text.find(laterClauses...)].skip(1)
 	if text.at(0).is("distinct", "all") {
 		text = text.skip(1)

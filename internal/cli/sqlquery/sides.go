@@ -74,7 +74,7 @@ func (d *database) sideOf(o operand) *side {
 	}
 	switch {
 	case s.constant && !s.text.has("cast"):
-	case s.text.isNumeric():
+	case s.text.isNumeric(), s.values == "" && s.text.computesNumber():
 		s.values = anyNumber
 	case s.text.has("cast"): // it may convert the other side too
 		s.values = ""

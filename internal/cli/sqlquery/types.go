@@ -6,12 +6,10 @@ package sqlquery
 // and would still compare a time with a date wrongly.
 
 import (
-	"fmt"
 	"iter"
 	"regexp"
 	"slices"
 	"strconv"
-	"strings"
 	"sync"
 
 	"github.com/ncruces/go-sqlite3"
@@ -109,10 +107,10 @@ func (d *database) refuseMixedTypes(conditions []condition) error {
 			sound = append(sound, c)
 		}
 	}
-	// A query allows for both types if it also makes the same comparison soundly, as in id = 7 or id = '7'.
-	allowed := map[[3]string]bool{}
+	byEssence := map[[3]string][]condition{}
 	for _, c := range sound {
-		allowed[d.essence(c)] = true
+		essence := d.essence(c)
+		byEssence[essence] = append(byEssence[essence], c)
 	}
 	guarded := map[*side]bool{}
 	isGuarded := func(s *side) bool {
@@ -122,7 +120,8 @@ func (d *database) refuseMixedTypes(conditions []condition) error {
 		return guarded[s]
 	}
 	for _, c := range mixed {
-		if !allowed[d.essence(c)] && !isGuarded(c.a) && !isGuarded(c.b) {
+		hasTwin := slices.ContainsFunc(byEssence[d.essence(c)], func(other condition) bool { return d.areTwins(c, other) })
+		if !hasTwin && !isGuarded(c.a) && !isGuarded(c.b) && !check.searchesForCode(c) {
 			return check.refusal(c)
 		}
 	}
@@ -169,6 +168,9 @@ func (check typeCheck) firstKind(s *side) kinds {
 	return found
 }
 
+// finds reports whether a query has a row.
+func (check typeCheck) finds(query string) bool { return check.firstKind(&side{values: query}) != 0 }
+
 // allKinds stops once it has seen both a number and text. It returns no kinds if some value is unknown.
 func (check typeCheck) allKinds(s *side) kinds {
 	if s.literal != 0 {
@@ -192,6 +194,19 @@ func (check typeCheck) allKinds(s *side) kinds {
 	return found
 }
 
+// constantText returns the value of a constant side, or "" for any other.
+func (d *database) constantText(s *side) string {
+	if !s.constant {
+		return ""
+	}
+	for row := range d.valuesOf(s) {
+		if row != nil {
+			return row.ColumnText(0)
+		}
+	}
+	return ""
+}
+
 // valuesOf yields a row for each value, and nil if one can't be computed. The query itself may never reach that
 // one, and otherwise reports the error.
 func (d *database) valuesOf(s *side) iter.Seq[*sqlite3.Stmt] {
@@ -213,95 +228,4 @@ func (d *database) valuesOf(s *side) iter.Seq[*sqlite3.Stmt] {
 			yield(nil)
 		}
 	}
-}
-
-// essence is equal for conditions that differ only in the order of their sides, or by conversions.
-func (d *database) essence(c condition) [3]string {
-	a := d.subject(c.a)
-	b := d.subject(c.b)
-	switch {
-	case !c.isOrdered():
-		return [3]string{min(a, b), c.operator, max(a, b)}
-	case strings.HasPrefix(c.operator, ">"):
-		return [3]string{b, "<", a}
-	}
-	return [3]string{a, "<", b}
-}
-
-// subject returns the number that a constant stands for, or else the table and the fields that a side reads.
-func (d *database) subject(s *side) string {
-	if s.constant {
-		for row := range d.valuesOf(&side{values: "select " + d.textOf(s.text)}) {
-			if row != nil && kindOf(row).some(numbers|numerals) {
-				return fmt.Sprint(row.ColumnFloat(0))
-			}
-		}
-		return d.textOf(s.text)
-	}
-	parts := []string{d.textOf(s.item.text)}
-	for i, t := range s.text {
-		before := s.text.at(i - 1)
-		isType := t.is("as") || before.is("as")
-		isColumn := t.isName() && !isType && !s.text.at(i+1).is(".", "(")
-		isPath := before.is("->", "->>") || strings.HasPrefix(t.text, "$")
-		if isColumn || isPath {
-			parts = append(parts, folded(t.text))
-		}
-	}
-	return fmt.Sprintf("%q", parts)
-}
-
-// refusal returns the error for a mixed condition. Its advice keeps a join able to use an index, which a cast to a
-// number would prevent, and so would a conversion in the later table of a left join.
-func (check typeCheck) refusal(c condition) error {
-	numberSide, textSide := check.sides(c)
-	number := check.nameOf(numberSide, c)
-	text := check.nameOf(textSide, c)
-	found := check.allKinds(textSide)
-	filled := text
-	if found.some(emptyKind) { // it would become 0
-		filled = "nullif(" + text + ", '')"
-	}
-	asText := "cast(" + number + " as text)"
-	if numberSide.text.isLiteral() {
-		asText = "'" + number + "'"
-	}
-	spelledAlike := !found.some(decimalKind) && check.allKinds(numberSide).only(integerKind)
-
-	advice := ""
-	replace := func(old, with string) string { return "write " + with + " instead of " + old }
-	switch {
-	case c.isOrdered() && found.some(dateKind):
-		advice = "if the number is a Unix time, " + replace(text, "unixepoch("+text+")")
-		if !textSide.constant {
-			advice = "compare it with a quoted date, such as '2026-01-01' or date('now', '-7 days'), or, " + advice
-		}
-	case found.only(emptyKind) && !textSide.text.isLiteral():
-		advice = "to treat empty text as NULL, " + replace(text, filled)
-	case !found.some(numerals):
-		advice = "that text spells no number"
-	case textSide.text.isLiteral():
-		advice = replace(text, strings.TrimSpace(textSide.text[0].text))
-	case c.isOrdered():
-		advice = replace(text, "cast("+filled+" as real)")
-	case spelledAlike && (numberSide.precedes(textSide) || found.some(wordKind|dateKind)):
-		advice = replace(number, asText)
-	default:
-		advice = replace(text, filled+" + 0")
-	}
-	if c.using {
-		advice = fmt.Sprintf("join on %s = %s, and %s", number, text, advice)
-	}
-	return fmt.Errorf("can't compare the number %s with the text %s; %s", number, text, advice)
-}
-
-// nameOf returns a side as the query writes it, or would write it without USING.
-func (d *database) nameOf(s *side, c condition) string {
-	switch table := s.item.name(); {
-	case !c.using:
-		return d.textOf(s.text)
-	case table.isName():
-		return spelled(table.text) + "." + d.textOf(s.text)
-	}
-	return "ALIAS." + d.textOf(s.text)
 }

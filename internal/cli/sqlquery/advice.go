@@ -1,0 +1,100 @@
+package sqlquery
+
+// This file words the error for a comparison of numbers with text.
+
+import (
+	"fmt"
+	"strings"
+	"time"
+)
+
+const (
+	// secondsMin is the least number that the advice takes for a Unix time. It exceeds any date such as 20260105.
+	secondsMin = 1e8
+	// millisecondsMin is the same for a time in milliseconds.
+	millisecondsMin = 1000 * secondsMin
+)
+
+// refusal returns the error for a mixed condition. Its advice keeps a join able to use an index, which a cast to a
+// number would prevent, and so would a conversion in the later table of a left join.
+func (check typeCheck) refusal(c condition) error {
+	numberSide, textSide := check.sides(c)
+	number := check.nameOf(numberSide, c)
+	text := check.nameOf(textSide, c)
+	found := check.allKinds(textSide)
+	filled := text
+	if found.some(emptyKind) { // it would become 0
+		filled = "nullif(" + text + ", '')"
+	}
+	asText := "cast(" + number + " as text)"
+	if numberSide.text.isLiteral() {
+		asText = "'" + number + "'"
+	}
+	spelledAlike := !found.some(decimalKind) && check.allKinds(numberSide).only(integerKind)
+	unixTime := check.unixTimeFor(textSide, numberSide)
+
+	advice := ""
+	replace := func(old, with string) string { return "write " + with + " instead of " + old }
+	switch {
+	case c.isOrdered() && found.some(dateKind):
+		advice = "if the number is a Unix time, " + replace(text, "unixepoch("+text+")")
+		if !textSide.constant {
+			advice = "compare it with a quoted date, such as '2026-01-01' or date('now', '-7 days'), or, " + advice
+		}
+	case found.only(emptyKind) && !textSide.text.isLiteral():
+		advice = "to treat empty text as NULL, " + replace(text, filled)
+	case !found.some(numerals):
+		advice = "that text spells no number"
+	case c.isOrdered() && unixTime != "": // as a number, the text would be a time in 1970
+		advice = "if the number is a Unix time, " + replace(text, unixTime)
+	case textSide.text.isLiteral():
+		advice = replace(text, strings.TrimSpace(textSide.text[0].text))
+	case c.isOrdered():
+		advice = replace(text, "cast("+filled+" as real)")
+	case spelledAlike && (numberSide.precedes(textSide) || found.some(wordKind|dateKind)):
+		advice = replace(number, asText)
+	default:
+		advice = replace(text, filled+" + 0")
+	}
+	if c.using {
+		advice = fmt.Sprintf("join on %s = %s, and %s", number, text, advice)
+	}
+	return fmt.Errorf("can't compare the number %s with the text %s; %s", number, text, advice)
+}
+
+// unixTimeFor returns an expression for the start of a constant such as '2026' or '20260105', if the numbers look like
+// Unix times, and otherwise "". This guess changes only the advice.
+func (check typeCheck) unixTimeFor(text, number *side) string {
+	value := check.constantText(text)
+	for _, layout := range []string{"2006", "200601", "20060102"} {
+		day, err := time.Parse(layout, value)
+		if err != nil {
+			continue
+		}
+		seconds := "unixepoch('" + day.Format(time.DateOnly) + "')"
+		switch {
+		case check.startsAt(number, millisecondsMin):
+			return "1000 * " + seconds
+		case check.startsAt(number, secondsMin):
+			return seconds
+		}
+	}
+	return ""
+}
+
+// startsAt reports whether a side has positive values, and none of them is below a bound. Others may stand for "never".
+func (check typeCheck) startsAt(s *side, bound int64) bool {
+	const query = "with side(v) as (%s) select min(v) from side where v > 0 having min(v) >= %d"
+	return check.finds(fmt.Sprintf(query, s.values, bound))
+}
+
+// nameOf returns a side as the query writes it, or would write it without USING.
+func (d *database) nameOf(s *side, c condition) string {
+	switch table := s.item.name(); {
+	case !c.using:
+		return d.textOf(s.text)
+	case table.isName():
+		return spelled(table.text) + "." + d.textOf(s.text)
+	}
+	return "ALIAS." + d.textOf(s.text)
+}
