@@ -2,6 +2,7 @@ package packaging
 
 import (
 	"bytes"
+	_ "embed"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -14,13 +15,19 @@ import (
 )
 
 // LicenseExpression names the licenses of the binary and of all modules in it, in SPDX syntax.
-const LicenseExpression = "Apache-2.0 AND BSD-2-Clause AND BSD-3-Clause AND MIT AND MPL-2.0"
+const LicenseExpression = "Apache-2.0 AND BSD-2-Clause AND BSD-3-Clause AND MIT AND MPL-2.0 AND Unicode-3.0"
 
 // MPL-2.0 requires that recipients of a binary are told how to get the source.
-const licensesHead = `The syncsh binary contains the following Go modules, unmodified. To get the source code of one,
+const licensesHead = `The syncsh binary contains the Go modules listed below, unmodified. To get the source code of one,
 run "go mod download MODULE@VERSION". The binary also contains Go's standard library, which has
 the same license as golang.org/x/sys.
+
+Its tables for folding text are derived from the Unicode Character Database 18.0.0, under this license:
+
 `
+
+//go:embed unicode-license.txt
+var unicodeLicense string
 
 var licenseFile = regexp.MustCompile(`(?i)^(licen[cs]e|copying|copyright|notice|patents)([.-]\w+)?$`)
 
@@ -39,7 +46,7 @@ func Licenses(systems ...string) (string, error) {
 			return "", err
 		}
 	}
-	text := bytes.NewBufferString(licensesHead)
+	text := bytes.NewBufferString(licensesHead + unicodeLicense)
 	for _, name := range slices.Sorted(maps.Keys(modules)) {
 		files, err := modules[name].licenseFiles()
 		if err != nil {

@@ -32,6 +32,9 @@ func TestLicensesAreDeclared(t *testing.T) {
 			t.Errorf("the license of %s is not in LicenseExpression", module)
 		}
 	}
+	if !strings.Contains(text, "UNICODE LICENSE V3") {
+		t.Error("the license of the tables in internal/stable is missing")
+	}
 	if got := found["github.com/hashicorp/memberlist"]; got != "MPL-2.0" {
 		t.Errorf("memberlist has the license %q, want MPL-2.0", got)
 	}

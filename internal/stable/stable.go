@@ -4,6 +4,8 @@
 // reads an extreme numeral. Replicas that were built with different versions of Go must still produce
 // the same results, errors and charges, so every package that luafsm links uses these functions instead.
 // A test in internal/test/arch enforces that. Their results must never change.
+//
+// For the same reason, it has its own tables for folding the case of text (fold.go).
 package stable
 
 import (
