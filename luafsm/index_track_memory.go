@@ -14,41 +14,41 @@ var largeUpkeepBytes = 2 << 20
 
 func (tr *tracker) isLarge() bool { return tr.x.upkeep.bytes+tr.debt.bytes >= largeUpkeepBytes }
 
-// foldEntries replaces the row's entries with one string. As lists, they take up to twice what the call is charged for them,
+// joinEntries replaces the row's entries with one string. As lists, they take up to twice what the call is charged for them,
 // which a node with a full quota can't spare. For each entry, the string has the number of its index, and the length and
 // text of its fields.
-func (r *trackedRow) foldEntries() {
+func (r *trackedRow) joinEntries() {
 	var id []byte
-	folded := make([]byte, 0, 1024)
+	joined := make([]byte, 0, 1024)
 	for i, list := range r.entries {
 		for _, entry := range list {
 			if id == nil {
 				id = ordered.Append(nil, r.id)
 			}
 			fields := entry[:len(entry)-len(id)]
-			folded = binary.AppendUvarint(folded, uint64(i))
-			folded = binary.AppendUvarint(folded, uint64(len(fields)))
-			folded = append(folded, fields...)
+			joined = binary.AppendUvarint(joined, uint64(i))
+			joined = binary.AppendUvarint(joined, uint64(len(fields)))
+			joined = append(joined, fields...)
 		}
 	}
-	r.folded = string(folded)
+	r.joined = string(joined)
 	r.entries = nil
 }
 
-// unfoldEntries is the inverse of foldEntries. It needs an empty list for each index.
-func (r *trackedRow) unfoldEntries(lists [][]string) {
+// splitEntries is the inverse of joinEntries. It needs an empty list for each index.
+func (r *trackedRow) splitEntries(lists [][]string) {
 	r.entries = lists
-	if r.folded == "" {
+	if r.joined == "" {
 		return
 	}
 	id := string(ordered.Append(nil, r.id))
-	for r.folded != "" {
-		i := cutUvarint(&r.folded)
-		length := cutUvarint(&r.folded)
-		lists[i] = append(lists[i], r.folded[:length]+id)
-		r.folded = r.folded[length:]
+	for r.joined != "" {
+		i := cutUvarint(&r.joined)
+		length := cutUvarint(&r.joined)
+		lists[i] = append(lists[i], r.joined[:length]+id)
+		r.joined = r.joined[length:]
 	}
-	r.folded = "" // an empty substring would keep the whole alive
+	r.joined = "" // an empty substring would keep the whole alive
 }
 
 // cutUvarint removes and returns the number at the start of a string.
@@ -86,7 +86,8 @@ func (tr *tracker) checkMerged(cl claim) error {
 	paid := debt{stepsMax: math.MaxInt, bytesMax: math.MaxInt}
 	for i := cl.index; i < cl.index+int32(cl.indexes); i++ {
 		ix := cl.in.indexes[i]
-		for _, entry := range ix.appendEntries(nil, tr.x.view, cl.row.id, cl.row.table, &paid) {
+		raw := ix.appendRawEntries(nil, tr.x.view, cl.row.id, cl.row.table, &paid)
+		for _, entry := range ix.collated(raw, &paid) {
 			fields, _, _ := ix.split(entry)
 			if err := tr.check(claim{in: cl.in, index: i, fields: fields, gained: true}); err != nil {
 				return err
