@@ -13,6 +13,11 @@ import (
 type Declaration struct {
 	Object, Script string
 	Prototype      string // empty unless the object is an instance
+
+	// These are its options.
+	Version  int
+	Stepwise bool
+	Schema   string
 }
 
 // Declarations runs the top level of the scripts, in order, and returns what they declare. Unlike a
@@ -39,7 +44,10 @@ func Declarations(scripts []command.Script) ([]Declaration, error) {
 		}
 		for _, name := range slices.Sorted(maps.Keys(p.defs)) {
 			d := p.defs[name]
-			found = append(found, Declaration{Object: name, Script: d.script, Prototype: d.prototype})
+			found = append(found, Declaration{
+				Object: name, Script: d.script, Prototype: d.prototype,
+				Version: d.version, Stepwise: d.stepwise, Schema: d.className,
+			})
 		}
 		clear(p.defs)
 	}

@@ -19,9 +19,9 @@ type Command struct {
 	Source    string // Exec
 	Prototype string // Create
 
-	Scripts  []Script // Deploy, Startup, Replace
+	Scripts  []Script // Deploy, Startup, Replace, Suspend
 	Node     string   // Startup
-	Expected []Script // Replace: Source holds the expected hash
+	Expected []Script // Replace, Suspend: Source holds the expected hash
 
 	Name  string  // Setting, SetUser
 	Value float64 // Setting
@@ -76,14 +76,14 @@ func DecodeFields(h Head, d *codec.Decoder) (Command, error) {
 		c.Source = r.String()
 		c.Args = d.Rest()
 		return c, r.Err()
-	case Deploy, Startup, Replace:
+	case Deploy, Startup, Replace, Suspend:
 		var err error
 		if c.Scripts, err = DecodeScripts(d); err != nil {
 			return c, err
 		}
 		if h.Kind == Startup {
 			c.Node = r.String()
-		} else if h.Kind == Replace {
+		} else if h.Kind != Deploy {
 			if c.Expected, err = DecodeScripts(d); err != nil {
 				return c, err
 			}

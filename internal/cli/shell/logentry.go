@@ -75,7 +75,7 @@ func DecodeLogCommand(b []byte) (LogCommand, error) {
 		if len(l.Text) > chunkTextMax {
 			l.Text = fmt.Sprintf("%s... (%d bytes; --json shows all)", clipText(l.Text, chunkTextMax), len(c.Source))
 		}
-	case command.Deploy, command.Startup, command.Replace:
+	case command.Deploy, command.Startup, command.Replace, command.Suspend:
 		var sizes []string
 		for _, s := range c.Scripts {
 			sizes = append(sizes, fmt.Sprintf("%s (%d bytes)", s.Name, len(s.Source)))
@@ -84,6 +84,8 @@ func DecodeLogCommand(b []byte) (LogCommand, error) {
 		l.Kind, l.Text = "deploy", "deploy "+strings.Join(sizes, ", ")
 		if c.Kind == command.Startup {
 			l.Text += " at startup of " + Format(lua.LString(c.Node))
+		} else if c.Kind == command.Suspend {
+			l.Text += " with --ignore schema"
 		}
 	case command.Create:
 		names := []lua.LValue{lua.LString(c.Object), lua.LString(c.Prototype)}

@@ -74,6 +74,7 @@ var operations = []struct {
 	{wire.OpDeploy, command.AppendDeploy(nil, 0, 0, nil), "DA"},
 	{wire.OpDeploy, command.AppendStartup(nil, "n1", nil), "DA"},
 	{wire.OpDeploy, command.AppendReplace(nil, nil, nil), "DA"},
+	{wire.OpDeploy, command.AppendSuspend(nil, nil, nil), "DA"},
 	{wire.OpCheck, command.AppendCall(nil, 0, 0, "board", "take", nil), "DA"},
 	{wire.OpCheck, command.AppendLoadAbort(nil, 1), "A"},
 
@@ -85,6 +86,7 @@ var operations = []struct {
 	{wire.OpQuery, command.AppendPageQuery(nil, command.PageQuery{Object: "board"}), boardReaders},
 	{wire.OpQuery, command.AppendDescribe(nil), anyone},
 	{wire.OpQuery, command.AppendListIndexes(nil, "board"), anyone},
+	{wire.OpQuery, command.AppendListSchemas(nil, "board"), anyone},
 	{wire.OpQuery, command.AppendCatalogQuery(nil, command.CatalogQuery{Others: 10, Names: []string{"hidden_tenant"}}), anyone},
 	{wire.OpQuery, command.AppendSettings(nil), anyone},
 	{wire.OpQuery, command.AppendCloseCursor(nil, 1), anyone},

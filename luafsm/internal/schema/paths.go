@@ -1,0 +1,50 @@
+package schema
+
+import "slices"
+
+// These are the steps of a path that are not the names of fields.
+const (
+	AnyKey  = "*"
+	AnyItem = "[]" // of a sequence; a value that is no table is its own only item
+)
+
+// Allows reports whether a string, a number or a boolean may exist at a path below t.
+func (t *Type) Allows(path ...string) bool {
+	return t.allows(path, map[visit]bool{})
+}
+
+// A visit is a type that has been tried with the last steps of a path. Without it, unions would multiply the work.
+type visit struct {
+	t     *Type
+	steps int
+}
+
+func (t *Type) allows(path []string, tried map[visit]bool) bool {
+	if t == nil || tried[visit{t, len(path)}] {
+		return false
+	}
+	tried[visit{t, len(path)}] = true
+	if t.any {
+		return true
+	}
+	isScalar := t.scalars&^nils != 0 || len(t.literals) > 0
+	if len(path) == 0 {
+		return isScalar
+	}
+	if isScalar && slices.Equal(path, []string{AnyItem}) {
+		return true
+	}
+	return slices.ContainsFunc(t.tables, func(of *table) bool { return of.allows(path, tried) })
+}
+
+func (t *table) allows(path []string, tried map[visit]bool) bool {
+	step, rest := path[0], path[1:]
+	if step != AnyKey && step != AnyItem {
+		return t.slot(keyOf(step)).allows(rest, tried)
+	}
+	if step == AnyItem && t.slot(keyOf(1.0)) == nil {
+		return false
+	}
+	return slices.ContainsFunc(t.fields, func(f field) bool { return f.allows(rest, tried) }) ||
+		slices.ContainsFunc(t.others, func(o other) bool { return o.value.allows(rest, tried) })
+}

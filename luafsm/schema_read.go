@@ -1,0 +1,80 @@
+package luafsm
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/signature"
+	"github.com/syncsh/syncsh/luafsm/internal/schema"
+	lua "github.com/yuin/gopher-lua"
+)
+
+// A namedClass is the option "schema" of the object that is defined at a line.
+type namedClass struct {
+	name string
+	line int
+}
+
+// declareSchema handles the option "schema".
+func (x *exec) declareSchema(d *definition, option lua.LValue) {
+	name, _ := option.(lua.LString)
+	if name == "" || len(name) > nameBytesMax {
+		throwf(x.L, `object %s: schema must be the name of a class, as in {schema = "Shop"}`, d.name)
+	}
+	d.className = string(name)
+}
+
+// readSchemas compiles the classes of a reading.
+func (p *program) readSchemas(r *reading) error {
+	annotations, err := signature.ReadStrict(signature.PlainScripts(r.sources))
+	if err != nil {
+		return err
+	}
+	compiler := schema.Compiler{Types: annotations.Types, Steps: p.x.Steps}
+	r.schemas = make([]*schema.Type, len(r.classes))
+	for i, class := range r.classes {
+		linked, err := annotations.Class(r.script, class.name)
+		if err == nil {
+			r.schemas[i], err = compiler.Compile(linked)
+		}
+		if _, exhausted := err.(*failure); exhausted {
+			return err
+		}
+		if err != nil {
+			return fmt.Errorf("%s:%d:1: schema %s: %v", r.script, class.line, shown(class.name), err)
+		}
+	}
+	return p.x.Steps(annotations.Steps())
+}
+
+// listSchemas executes a ListSchemas query.
+func (q *Querier) listSchemas(v *Version, d *codec.Decoder, dst []byte) ([]byte, error) {
+	name, err := d.String()
+	if err != nil {
+		return dst, err
+	}
+	if f := q.ready(v); f != nil {
+		return dst, f
+	}
+	names := []string{name}
+	if name == "" {
+		names = slices.Sorted(maps.Keys(q.prog.defs))
+		names = slices.DeleteFunc(names, func(name string) bool { return q.prog.defs[name].prototype != "" })
+	}
+	suspended := v.state.Section(sectionSuspended)
+	var list []command.Schema
+	for _, name := range names {
+		o := v.roots.named(name)
+		if o == nil || (q.User.Name != "" && !q.User.Rights.Sees(name)) {
+			continue
+		}
+		if def := q.prog.class(o); def != nil && def.schema != nil {
+			off := suspended != nil && suspended.GetString(v.state, def.script) != lua.LNil
+			list = append(list, command.Schema{Object: def.name, Script: def.script, Class: def.className, Suspended: off})
+		}
+	}
+	return command.AppendSchemas(command.AppendOKHead(dst, uint64(v.index)), list), nil
+}

@@ -1,0 +1,97 @@
+package luafsm
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/diag"
+	"github.com/syncsh/syncsh/luafsm/internal/schema"
+	"github.com/syncsh/syncsh/luafsm/state"
+)
+
+// This file has what only a dry run reports about schemas, so none of it is part of the machine version.
+
+// checkIndexedFields returns an error for an index on a field that no row can have.
+func (p *program) checkIndexedFields() error {
+	for _, name := range slices.Sorted(maps.Keys(p.defs)) {
+		d := p.defs[name]
+		if d.schema == nil {
+			continue
+		}
+		for _, ix := range d.indexes {
+			for _, f := range ix.fields {
+				if !d.schema.Allows(f.schemaPath(ix)...) {
+					return &failure{command.CodeBadArgument, fmt.Sprintf("%s:%d:1: object %s: index %s: its schema %s has no string, number or boolean at %s[*].%s",
+						d.script, d.line, d.name, ix.name, d.className, ix.table, f.Path)}
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// schemaPath returns the path from an object to the field's values.
+func (f *field) schemaPath(ix *index) []string {
+	path := []string{ix.table, schema.AnyKey}
+	if f.inList() {
+		path = slices.Concat(path, f.list, []string{schema.AnyItem})
+	}
+	return append(path, f.names...)
+}
+
+// schemaChange describes how a deploy changes an object's schema, or returns "" if no write can fail that passed before.
+func schemaChange(name string, old, d *definition) string {
+	switch {
+	case old.schema == nil && d.schema == nil:
+		return ""
+	case d.schema == nil:
+		lost := diag.New(diag.SchemaLost, "%s loses its schema %s: its state is no longer checked", name, old.className)
+		return lost.At(d.script, d.line, 1).String()
+	case old.schema == nil:
+		return fmt.Sprintf("%s: gains the schema %s, which its state must match from now on", name, d.className)
+	}
+	if covers, _ := schema.Covers(d.schema, old.schema); covers {
+		return ""
+	}
+	return fmt.Sprintf("%s: its schema %s rejects values that were valid", name, d.className)
+}
+
+// unfitInits returns a line for each existing definition whose code a deploy has changed, and whose init now breaks its
+// schema. The deploy itself would succeed, but no instance could be created after it. Each init is rolled back.
+func (m *Machine) unfitInits(before Outline) (lines []string) {
+	change := newCodeChange(before, m.outline())
+	for _, name := range slices.Sorted(maps.Keys(m.prog.defs)) {
+		d := m.prog.defs[name]
+		if d.schema == nil || before.roots.named(name) == nil || change.keeps(name) {
+			continue
+		}
+		wrong := m.tryInstance(name)
+		if wrong == nil {
+			continue
+		}
+		script, line := d.script, d.line
+		if d.init != nil {
+			script, line = d.init.script, d.init.line
+		}
+		unfit := diag.New(diag.InitMismatch, "after init, a new %s would not match its schema: %s", name, wrong.text)
+		lines = append(lines, unfit.At(script, line, 1).String())
+	}
+	return lines
+}
+
+// tryInstance creates an instance and rolls it back. It returns nil unless a schema has refused that: an init may
+// fail in other ways, for example because it expects a particular name.
+func (m *Machine) tryInstance(prototype string) (wrong *mismatchError) {
+	defer func() { m.store.Verify = m.verify }()
+	m.store.Verify = func(in state.Inspector) error {
+		err := m.verify(in)
+		if found, ok := err.(*mismatchError); ok {
+			wrong = found
+		}
+		return err
+	}
+	m.DryRun(command.AppendCreate(nil, 0, 0, m.unusedName(), prototype), m.clock, nil)
+	return wrong
+}
