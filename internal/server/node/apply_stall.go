@@ -22,11 +22,13 @@ type applierWatch struct {
 	applying atomic.Uint64 // the index of the entry that the applier is working on, or 0
 	trying   atomic.Bool   // that entry has yet to begin, because the applier is in a dry run
 	printing atomic.Bool   // the applier is in Config.Print
+	scanned  atomic.Bool   // a scan for a schema has advanced since the last tick
 
 	// The loop owns these.
 	seen       raft.Index    // the value of applying at the last tick
 	seenTrying bool          // and that of trying
 	took       time.Duration // for how long they have had those values, counted in ticks
+	scanning   bool          // the value of scanned at the last tick
 }
 
 // begin runs on the applier, before each item of work.
@@ -45,7 +47,8 @@ func (l *loop) watchApplier() {
 	w := &l.applier
 	index := raft.Index(w.applying.Load())
 	trying := w.trying.Load()
-	if index != 0 && index == w.seen && trying == w.seenTrying {
+	w.scanning = w.scanned.Swap(false) // any number of seconds may be normal for that, on every member
+	if index != 0 && index == w.seen && trying == w.seenTrying && !w.scanning {
 		w.took += TickInterval
 	} else {
 		w.seen = index

@@ -34,6 +34,7 @@ var conditions = []struct {
 	{wire.AlarmMembersLost, (*loop).lostMembers},
 	{wire.AlarmMemoryLow, (*loop).lowMemory},
 	{wire.AlarmMigrationHalted, (*loop).haltedMigrations},
+	{wire.AlarmSchemaSuspended, (*loop).suspendedSchemas},
 	{wire.AlarmStateQuota, (*loop).nearQuota},
 	{wire.AlarmTooManyClients, (*loop).refusingClients},
 }
@@ -47,6 +48,13 @@ func (l *loop) checkConditions() {
 func (l *loop) haltedMigrations() string {
 	if halted := l.replica.Applied().Halted; halted > 0 {
 		return fmt.Sprintf("objects unavailable after a failed migration step: %d", halted)
+	}
+	return ""
+}
+
+func (l *loop) suspendedSchemas() string {
+	if scripts := l.replica.Applied().Suspended; scripts != "" {
+		return "a rollback has suspended the schemas of these scripts, so wrong data can be stored: " + scripts
 	}
 	return ""
 }
