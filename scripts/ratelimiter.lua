@@ -148,6 +148,21 @@ function RateLimiter.replicated:allow(name, key, n, patience)
   return true, have - n
 end
 
+--- Fills the bucket of `key`, as after a good login. Callers that have booked tokens still
+--- proceed at their time. Fails if there is no such rule.
+---@param name string
+---@param key string
+---@return nil
+function RateLimiter.replicated:reset(name, key)
+  check("reset(name, key)", "key", key)
+  rule_of(self, "reset(name, key)", name)
+  local bucket = self.buckets[name] and self.buckets[name][key]
+  if bucket then
+    cancel(bucket.timer)
+    drop(self, name, key)
+  end
+end
+
 --- Drops a bucket that is full again. Called by a timer.
 ---@param name string
 ---@param key string
