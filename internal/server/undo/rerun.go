@@ -12,7 +12,7 @@ import (
 
 // A later call that failed, or reported that it changed nothing, stays without effect: its caller was told so.
 // But "already paid" tells a customer that the payment counts. Only the operator knows what a result meant, and
-// names each such call with --rerun INDEX.
+// names each such call with --rerun INDEX. That flag also answers for one call whose payment is in doubt.
 
 // findReruns checks that each index of --rerun is that of a call after the start of the mistake.
 func (m *Mistake) findReruns(ctx context.Context, logs *history.Past) error {
@@ -47,7 +47,11 @@ func (r *Replay) followRerun(s *step, undone bool) error {
 	case !s.real.Ran:
 		return fmt.Errorf("--rerun %d: that call never ran: it was a retry, or was rejected", index)
 	case command.Succeeded(s.real.Result) && !changedNothing(s.real):
-		return fmt.Errorf("--rerun %d: that call had an effect, so it runs again anyway", index)
+		err := r.followCall(s)
+		if !s.allowed {
+			r.needlessReruns = append(r.needlessReruns, index)
+		}
+		return err
 	}
 	s.meant = true
 	err := r.runAndJudge(s, r.rerunning(s, outsideSession(s.encoded)))
@@ -57,11 +61,22 @@ func (r *Replay) followRerun(s *step, undone bool) error {
 	return err
 }
 
+// checkReruns returns an error if --rerun names a call that it makes no difference to. The exception is a call
+// that an earlier undo has named, since this one must repeat that flag, even if it keeps the call's ledger.
+func (r *Replay) checkReruns() error {
+	for _, index := range r.needlessReruns {
+		if !slices.ContainsFunc(r.undos, func(earlier loggedUndo) bool { return hasIndex(earlier.RerunIndexes, index) }) {
+			return fmt.Errorf("--rerun %d: that call had an effect, so it runs again anyway", index)
+		}
+	}
+	return nil
+}
+
 // A trial is what a call that had no effect would do without the mistake.
 type trial struct {
 	result     []byte
 	hasEffect  bool
-	repairable bool // it sets no timer, and changes no object that is never rewritten
+	repairable bool // it sets no timer, and changes no object that the repair must not change
 }
 
 // tryCall runs a call on the ideal machine, and rolls it back.

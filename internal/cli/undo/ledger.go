@@ -1,0 +1,183 @@
+package undo
+
+import (
+	"fmt"
+	"slices"
+
+	lua "github.com/yuin/gopher-lua"
+
+	"github.com/syncsh/syncsh/internal/cli/tty"
+	"github.com/syncsh/syncsh/internal/server/undo"
+)
+
+// linesMax is the highest number of payments, or of accounts, that get a line each.
+const linesMax = 5
+
+// A Ledger describes what the mistake did to a built-in ledger.
+type Ledger struct {
+	Object   string    `json:"object"`
+	Payments []Payment `json:"payments"`
+	Accounts []Balance `json:"accounts"` // those that differ; none if the ledger is kept
+	Total    Balance   `json:"total"`
+
+	otherFields []string
+}
+
+// A Payment is one that the mistake has caused, changed or prevented.
+type Payment struct {
+	Index    uint64        `json:"index"`
+	Key      string        `json:"key"`
+	Was      Move          `json:"was,omitzero"`
+	Is       Move          `json:"is,omitzero"`        // without the mistake
+	KeyIs    undo.KeyState `json:"key_is"`             // before the repair
+	Reversal bool          `json:"reversal,omitempty"` // the ledger's reverse has made it
+}
+
+// A Move is what a payment does. A deposit has no From, and a withdrawal no To.
+type Move struct {
+	Amount int64  `json:"amount"`
+	From   string `json:"from,omitempty"`
+	To     string `json:"to,omitempty"`
+}
+
+// A Balance is an amount as it was, and as it is without the mistake. It is nil for a missing account.
+type Balance struct {
+	Account string `json:"account,omitempty"`
+	Was     *int64 `json:"was"`
+	Is      *int64 `json:"is"`
+}
+
+func (m Move) String() string {
+	switch {
+	case m.From == "":
+		return fmt.Sprintf("deposit %d to %q", m.Amount, m.To)
+	case m.To == "":
+		return fmt.Sprintf("withdraw %d from %q", m.Amount, m.From)
+	}
+	return fmt.Sprintf("transfer %d from %q to %q", m.Amount, m.From, m.To)
+}
+
+func (p Payment) String() string {
+	switch {
+	case p.isUndone():
+		return fmt.Sprintf("%d  %s, key %q", p.Index, p.Was, p.Key)
+	case p.Was == Move{}:
+		return fmt.Sprintf("%d  only without the mistake: %s, key %q", p.Index, p.Is, p.Key)
+	}
+	return fmt.Sprintf("%d  %s, key %q; without the mistake: %s", p.Index, p.Was, p.Key, p.Is)
+}
+
+// isUndone reports whether the payment would not have been made without the mistake.
+func (p Payment) isUndone() bool { return p.Is == Move{} }
+
+// canBeRetried reports whether the payment is undone, and the real ledger still recognizes a retry.
+func (p Payment) canBeRetried() bool { return p.isUndone() && p.KeyIs == undo.KeyKept && !p.Reversal }
+
+func newBalance(b undo.Balance) Balance {
+	return Balance{Account: b.Account, Was: amountOf(b.Was), Is: amountOf(b.Is)}
+}
+
+func amountOf(v lua.LValue) *int64 {
+	if n, ok := v.(lua.LNumber); ok {
+		return new(int64(n))
+	}
+	return nil
+}
+
+func (b Balance) String() string {
+	if b.Account == "" {
+		return b.change()
+	}
+	return fmt.Sprintf("%q  %s", b.Account, b.change())
+}
+
+func (b Balance) change() string {
+	switch {
+	case b.Was != nil && b.Is != nil:
+		return fmt.Sprintf("%d -> %d (%+d)", *b.Was, *b.Is, *b.Is-*b.Was)
+	case b.Was != nil:
+		return fmt.Sprintf("%d -> none", *b.Was)
+	case b.Is != nil:
+		return fmt.Sprintf("none -> %d", *b.Is)
+	}
+	return "not a number"
+}
+
+// paymentsThat returns the payments that meet a condition.
+func (l Ledger) paymentsThat(meet func(Payment) bool) []Payment {
+	return slices.DeleteFunc(slices.Clone(l.Payments), func(p Payment) bool { return !meet(p) })
+}
+
+// noteLedger puts a ledger in the report, as of the replay's last comparison, and returns it.
+func (u *run) noteLedger(name string) Ledger {
+	found := u.replay.Ledger(name)
+	l := Ledger{Object: name, Payments: []Payment{}, Accounts: []Balance{}, Total: newBalance(found.Total), otherFields: found.OtherFields}
+	for _, p := range found.Payments {
+		l.Payments = append(l.Payments, Payment{Index: p.Index, Key: p.Key, Was: Move(p.Was), Is: Move(p.Is), KeyIs: p.KeyIs, Reversal: p.Reversal})
+	}
+	for _, b := range found.Accounts {
+		l.Accounts = append(l.Accounts, newBalance(b))
+	}
+	u.report.Ledgers = slices.DeleteFunc(u.report.Ledgers, func(old Ledger) bool { return old.Object == name })
+	u.report.Ledgers = append(u.report.Ledgers, l)
+	return l
+}
+
+// showLedger describes what --amend does to a ledger.
+func (u *run) showLedger(name string) {
+	l := u.noteLedger(name)
+	if undone := l.paymentsThat(Payment.isUndone); len(undone) > 0 {
+		u.printf("  %s: %s to take back", name, tty.Count(len(undone), "payment"))
+		showFirst(u, undone)
+	}
+	if others := l.paymentsThat(func(p Payment) bool { return !p.isUndone() }); len(others) > 0 {
+		u.printf("  %s: %s to change or add", name, tty.Count(len(others), "payment"))
+		showFirst(u, others)
+	}
+	u.printf("  %s: net effect on %s; total %s", name, tty.Count(len(l.Accounts), "account"), l.Total)
+	showFirst(u, l.Accounts)
+	for _, field := range l.otherFields {
+		u.printf("  %s: %q changes too", name, field)
+	}
+	if freed := l.paymentsThat(Payment.canBeRetried); len(freed) > 0 {
+		u.printf("  warning: --amend frees %s, so a late retry of an undone payment pays again", tty.Count(len(freed), "key"))
+		u.printf("    if one may come, call %s instead, and undo the rest with --keep %s", u.reverseCall(name), name)
+	}
+}
+
+// showKeptLedger describes the payments that --keep leaves in a ledger.
+func (u *run) showKeptLedger(name string) {
+	l := u.noteLedger(name)
+	if reversed := l.paymentsThat(func(p Payment) bool { return p.isUndone() && p.KeyIs == undo.KeyReversed }); len(reversed) > 0 {
+		u.printf("  %s reversed already", tty.Count(len(reversed), "payment"))
+	}
+	isOther := func(p Payment) bool { return !p.canBeRetried() && !(p.isUndone() && p.KeyIs == undo.KeyReversed) }
+	if others := l.paymentsThat(isOther); len(others) > 0 {
+		u.printf("  %s to correct under new keys, unless you have done so", tty.Count(len(others), "payment"))
+		showFirst(u, others)
+	}
+	if kept := l.paymentsThat(Payment.canBeRetried); len(kept) > 0 {
+		u.printf("  warning: --keep leaves the key of %s, so a call that repeats it succeeds without paying, even after a refund", tty.Count(len(kept), "undone payment"))
+		showFirst(u, kept)
+		u.printf("    %s refunds the payment, and makes such a call fail; if you have refunded it under another key, reverse that refund too", u.reverseCall(name))
+	}
+}
+
+// reverseCall names the method that refunds a payment, which the scripts of older releases lack.
+func (u *run) reverseCall(ledger string) string {
+	call := ledger + ":reverse(key)"
+	if !u.replay.HasMethod(ledger, "reverse") {
+		call += " (after 'syncsh deploy ledger')"
+	}
+	return call
+}
+
+// showFirst prints the first few items of a list.
+func showFirst[T fmt.Stringer](u *run, list []T) {
+	for _, item := range list[:min(len(list), linesMax)] {
+		u.printf("    %s", item)
+	}
+	if more := len(list) - linesMax; more > 0 {
+		u.printf("    and %d more, which --json lists", more)
+	}
+}

@@ -1,0 +1,71 @@
+package undo
+
+import (
+	"maps"
+	"slices"
+
+	lua "github.com/yuin/gopher-lua"
+
+	"github.com/syncsh/syncsh/internal/builtin"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/luafsm"
+	"github.com/syncsh/syncsh/luafsm/state"
+)
+
+// An undo never changes a built-in queue. It only says which jobs the operator may have to correct.
+
+// A Job is one that an undone call has added, changed or removed.
+type Job struct {
+	ID    int64
+	State string // after the call: ready, delayed, reserved, dead or removed
+	Value command.Seen
+}
+
+// jobStates has the state of the jobs in each field of a queue.
+var jobStates = map[string]string{"ready": "ready", "later": "delayed", "taken": "reserved", "dead": "dead"}
+
+// IsQueue reports whether an object is a built-in queue or pqueue.
+func (r *Replay) IsQueue(object string) bool { return r.builtIn(object).Holds == builtin.Jobs }
+
+// jobsChangedBy returns the first few jobs that an undone step has changed, and whether there are more. It must be
+// called before the step is settled. The removed ones are known only while the ideal machine has the real queue.
+func (r *Replay) jobsChangedBy(s *step, queue string) (jobs []Job, more bool) {
+	before := jobPaths(r.ideal, s.real.Writes, queue)
+	if _, diverged := r.diverged[queue]; diverged {
+		before = nil
+	}
+	after := jobPaths(r.real, s.real.Writes, queue)
+	ids := union(slices.Sorted(maps.Keys(after)), slices.Sorted(maps.Keys(before)))
+	for _, id := range ids[:min(len(ids), sampleChangesMax)] {
+		if p, exists := after[id]; exists {
+			jobs = append(jobs, Job{ID: id, State: jobStates[p[1].String()], Value: jobValue(r.real, p)})
+		} else {
+			jobs = append(jobs, Job{ID: id, State: "removed", Value: jobValue(r.ideal, before[id])})
+		}
+	}
+	return jobs, len(ids) > len(jobs)
+}
+
+// jobPaths returns the paths of a queue's jobs that are at, above or below the written paths, by their ids.
+func jobPaths(in *luafsm.Tracer, written []path, queue string) map[int64]path {
+	found := map[int64]path{}
+	for _, p := range written {
+		if len(p) < 2 || p[0] != lua.LString(queue) || jobStates[p[1].String()] == "" {
+			continue
+		}
+		places := p[2:min(len(p), 3)]
+		if len(places) == 0 {
+			places = keysAt(in, p)
+		}
+		for _, place := range places {
+			if id, ok := valueAt(in, field(queue, p[1].String(), place, lua.LString("id"))).(lua.LNumber); ok {
+				found[int64(id)] = field(queue, p[1].String(), place)
+			}
+		}
+	}
+	return found
+}
+
+func jobValue(in *luafsm.Tracer, job path) command.Seen {
+	return seen(valueAt(in, append(slices.Clip(job), lua.LString("value"))), state.Limits{Bytes: sampleValueBytesMax})
+}

@@ -1,0 +1,118 @@
+package undo
+
+import (
+	"fmt"
+	"slices"
+
+	lua "github.com/yuin/gopher-lua"
+
+	"github.com/syncsh/syncsh/internal/builtin"
+	"github.com/syncsh/syncsh/luafsm"
+)
+
+// A built-in ledger is replayed like any object, but a repair may change it only if Request.Amend names it.
+// That flag changes nothing on the ideal machine, so a later undo arrives at the same ledger without it.
+//
+// ledger_payments.go compares the payments of the two machines, and blocks those that would move money twice.
+// ledger_bookkeeping.go keeps the repair small. ledger_report.go describes the outcome. They all rely on these
+// fields, which the script of every release has:
+//
+//	accounts[name]   a balance
+//	total, count     the sum and the number of the balances
+//	keys[key]        a payment: what it did, and its results
+//	order[number]    the keys, oldest first
+//	last             the number of the newest payment
+
+// IsLedger reports whether an object is a built-in ledger.
+func (r *Replay) IsLedger(object string) bool { return r.builtIn(object).Holds == builtin.Payments }
+
+// amends reports whether an object is a ledger that the repair may change.
+func (r *Replay) amends(object string) bool {
+	return slices.Contains(r.mistake.name.Amend, object) && r.IsLedger(object)
+}
+
+// CanAmend reports whether Request.Amend may name an object.
+func (r *Replay) CanAmend(object string) bool { return r.checkAmendable(object) == nil }
+
+// checkAmended returns an error if Request.Amend names an object that it doesn't apply to.
+func (r *Replay) checkAmended() error {
+	for _, object := range r.mistake.name.Amend {
+		if err := r.checkAmendable(object); err != nil {
+			return fmt.Errorf("--amend: %w", err)
+		}
+	}
+	return nil
+}
+
+func (r *Replay) checkAmendable(object string) error {
+	switch row := r.builtIn(object); {
+	case !r.real.Machine().Has(object):
+		return fmt.Errorf("%s does not exist", object)
+	case row.Rewritable():
+		return fmt.Errorf("%s is not a built-in ledger; undo repairs it without that flag", object)
+	case row.Holds == builtin.Jobs:
+		return fmt.Errorf("%s is a queue, and workers may have acted on its jobs; correct it with its methods (%s), and then use --keep %[1]s", object, row.Reversal)
+	case row.Holds != builtin.Payments:
+		return fmt.Errorf("%s is not a ledger, and clients may have acted on what it gave them; correct it with its methods (%s), and then use --keep %[1]s", object, row.Reversal)
+	}
+	for _, name := range []string{"accounts", "keys", "order", "last"} {
+		if valueAt(r.ideal, field(object, name)) == lua.LNil {
+			return fmt.Errorf("%s lacks the field %s of the built-in ledger, so its payments can't be compared; correct it with its methods, and then use --keep %[1]s", object, name)
+		}
+	}
+	for _, earlier := range r.undosInEffect() {
+		if slices.Contains(earlier.Keep, object) {
+			return argumentsErrorf("the undo at index %d kept %s, whose payments may have been refunded; use --keep %[2]s again, or else add the indexes of the refunds, and these: %[1]d %[3]s",
+				earlier.index, object, mistakeOf(earlier.Undo))
+		}
+	}
+	return nil
+}
+
+// settleLedgers follows a step in each ledger that it has written on either machine.
+func (r *Replay) settleLedgers(s *step, written []path) error {
+	var settled []string
+	for _, p := range written {
+		name := p[0].String()
+		if !r.IsLedger(name) || slices.Contains(settled, name) {
+			continue
+		}
+		settled = append(settled, name)
+		r.comparePayments(s, name)
+		if r.keepsObject(name) {
+			continue
+		}
+		if err := r.alignBookkeeping(s, name); err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	return nil
+}
+
+// Ledgers returns the names of the ledgers that the plan changes.
+func (p *Plan) Ledgers() []string {
+	return slices.DeleteFunc(slices.Clone(p.objects), func(name string) bool { return !p.replay.IsLedger(name) })
+}
+
+// field returns the path of an object's field, or of a value below it.
+func field(object, name string, keys ...lua.LValue) path {
+	return append(path{lua.LString(object), lua.LString(name)}, keys...)
+}
+
+// entryField returns the path of a field of the payment with a key.
+func entryField(ledger string, key lua.LValue, name string) path {
+	return field(ledger, "keys", key, lua.LString(name))
+}
+
+// keysSet returns the keys directly below an object's field to which an effect has given a value. e may be nil.
+func keysSet(in *luafsm.Tracer, e *luafsm.Effect, object, name string) (keys []lua.LValue) {
+	if e == nil {
+		return nil
+	}
+	for _, p := range e.Writes {
+		if len(p) == 3 && p[0] == lua.LString(object) && p[1] == lua.LString(name) && valueAt(in, p) != lua.LNil {
+			keys = append(keys, p[2])
+		}
+	}
+	return keys
+}

@@ -1,0 +1,233 @@
+package undo
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	lua "github.com/yuin/gopher-lua"
+
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/luafsm"
+)
+
+// A replay can move money twice, in two ways. It may make a payment that was never made: a retry no longer finds
+// the key of the undone payment, or a declined payment finds the funds. Or it may keep a refund of a payment that
+// it takes back. The log can't tell whether those were meant, so they block the undo until the operator takes
+// back their calls too, or answers with --rerun.
+
+// A Move is what a payment does. A deposit has no From, and a withdrawal no To. The zero value is no payment.
+type Move struct {
+	Amount   int64
+	From, To string
+}
+
+// A Payment is one that the mistake has caused, changed or prevented.
+type Payment struct {
+	Index    uint64
+	Key      string
+	Was, Is  Move     // really, and without the mistake
+	KeyIs    KeyState // in the real ledger; only Replay.Ledger sets it
+	Reversal bool     // the ledger's reverse has made it, so no caller has its key
+
+	id     paymentID // in the real ledger
+	origin origin
+}
+
+// An origin has what it takes to tell whether an undo's arguments include a call.
+type origin struct {
+	index      uint64
+	importedAt uint64 // the first row of its import, or 0
+	traits     traits
+}
+
+func (o origin) undoneBy(u command.Undo) bool {
+	return hasIndex(u.Indexes, o.index) || hasIndex(u.Imports, o.importedAt) || o.traits.selectedBy(u.Selections, o.index)
+}
+
+// A paymentList has the payments in which the machines differ, for one ledger.
+type paymentList struct {
+	payments []Payment
+	refunds  map[Move]bool // the moves that would make up for those that were really made
+	// reversed has the real payments that reverse has refunded, since the ledger forgets that with their keys.
+	reversed map[paymentID]bool
+}
+
+// A paymentID tells a payment from a later one with its key.
+type paymentID struct {
+	key string
+	at  lua.LValue
+}
+
+func (r *Replay) realID(ledger string, key lua.LValue) paymentID {
+	return paymentID{key.String(), valueAt(r.real, entryField(ledger, key, "at"))}
+}
+
+func (l *paymentList) add(p Payment) {
+	l.payments = append(l.payments, p)
+	if was := p.Was; was != (Move{}) {
+		l.refunds[Move{Amount: was.Amount, From: was.To, To: was.From}] = true
+		l.refunds[Move{Amount: was.Amount, To: was.From}] = true
+	}
+}
+
+// remove drops the payments that are gone, along with their refunds.
+func (l *paymentList) remove(gone func(Payment) bool) {
+	remaining := slices.DeleteFunc(l.payments, gone)
+	l.payments = nil
+	clear(l.refunds)
+	for _, p := range remaining {
+		l.add(p)
+	}
+}
+
+func (r *Replay) paymentsIn(ledger string) *paymentList {
+	if r.payments[ledger] == nil {
+		r.payments[ledger] = &paymentList{refunds: map[Move]bool{}, reversed: map[paymentID]bool{}}
+	}
+	return r.payments[ledger]
+}
+
+// forgetDroppedLedgers follows a drop, after which another ledger may take the name.
+func (r *Replay) forgetDroppedLedgers() {
+	maps.DeleteFunc(r.payments, func(name string, _ *paymentList) bool { return !r.real.Machine().Has(name) })
+}
+
+// comparePayments records and judges the payments in which a step differs.
+func (r *Replay) comparePayments(s *step, ledger string) {
+	if earlier, isUndo := s.Undo(); isUndo {
+		r.compareAmended(s, ledger, earlier)
+		return
+	}
+	real := keysSet(r.real, s.real, ledger, "keys")
+	ideal := keysSet(r.ideal, s.ideal, ledger, "keys")
+	was, is := movesOf(r.real, ledger, real), movesOf(r.ideal, ledger, ideal)
+	for _, key := range union(real, ideal) {
+		r.judgePayment(s, ledger, was[key], is[key])
+		r.notePayment(s, ledger, key, was[key], is[key])
+	}
+	for _, key := range real {
+		if original := valueAt(r.real, entryField(ledger, key, "reverses")); original != lua.LNil {
+			r.paymentsIn(ledger).reversed[r.realID(ledger, original)] = true
+		}
+	}
+}
+
+// compareAmended follows an earlier undo that has changed the real ledger. The payments that it has taken back
+// no longer differ, unless this undo takes back that one.
+func (r *Replay) compareAmended(s *step, ledger string, earlier command.Undo) {
+	var keys []lua.LValue
+	rewritten := map[string]bool{}
+	for _, p := range s.real.Writes {
+		if len(p) < 3 || !hasPrefix(p, field(ledger, "keys")) {
+			continue
+		}
+		if len(p) == 3 || p[3] == lua.LString("what") {
+			keys = append(keys, p[2])
+			rewritten[p[2].String()] = true
+		}
+	}
+	r.paymentsIn(ledger).remove(func(p Payment) bool { return rewritten[p.Key] || p.origin.undoneBy(earlier) })
+	for _, key := range keys {
+		delete(r.paymentsIn(ledger).reversed, r.realID(ledger, key))
+		r.notePayment(s, ledger, key, moveOf(r.real, ledger, key), moveOf(r.ideal, ledger, key))
+	}
+}
+
+// notePayment records a payment, unless it is the same on both machines.
+func (r *Replay) notePayment(s *step, ledger string, key lua.LValue, was, is Move) {
+	if was == is {
+		return
+	}
+	importedAt, _ := r.mistake.importOf(&s.Command)
+	r.paymentsIn(ledger).add(Payment{
+		Index:    s.real.Index,
+		Key:      key.String(),
+		Was:      was,
+		Is:       is,
+		Reversal: valueAt(r.real, entryField(ledger, key, "reverses")) != lua.LNil,
+		id:       r.realID(ledger, key),
+		origin:   origin{s.real.Index, importedAt, traitsOf(&s.Command)},
+	})
+}
+
+// judgePayment judges what a later step has paid under one key, really and in the replay.
+func (r *Replay) judgePayment(s *step, ledger string, was, is Move) {
+	if s.ideal == nil || s.meant || s.asked || r.keepsObject(ledger) {
+		return
+	}
+	fixing := len(r.corrected) > 0 // the operator has asked for what the corrected script pays
+	switch {
+	case was == Move{} && is != Move{} && !fixing:
+		r.doubtPayment(Pays, s, ledger)
+	case was == is && was != Move{} && r.paymentsIn(ledger).refunds[was]:
+		r.doubtPayment(Refunds, s, ledger)
+	case was != is && s.isMigration() && r.amends(ledger): // runAndJudge asks for consent to the other steps
+		r.add(newFinding(OtherPayment, r.methodOf(s), ledger, s.example()))
+	}
+}
+
+// doubtPayment blocks a step that may move money twice, unless --rerun has answered for it.
+func (r *Replay) doubtPayment(kind Kind, s *step, ledger string) {
+	method := r.methodOf(s)
+	switch {
+	case hasIndex(r.mistake.name.RerunIndexes, s.real.Index):
+		s.allowed = true
+	case slices.Contains(r.mistake.name.Rerun, method):
+	case r.amends(ledger):
+		r.doubted[method] = true
+		f := newFinding(kind, method, ledger, s.example())
+		f.Migration = s.isMigration()
+		r.add(f)
+	default: // the ledger blocks anyway, unless it ends up the same
+		r.doubted[method] = true
+	}
+}
+
+// DoubtsPayments reports whether --rerun for a prototype:method would let it move money that may move twice.
+func (r *Replay) DoubtsPayments(method string) bool { return r.doubted[method] }
+
+// movesOf returns the moves of the payments with the given keys.
+func movesOf(in *luafsm.Tracer, ledger string, keys []lua.LValue) map[lua.LValue]Move {
+	moves := make(map[lua.LValue]Move, len(keys))
+	for _, key := range keys {
+		moves[key] = moveOf(in, ledger, key)
+	}
+	return moves
+}
+
+// moveOf returns the move of the payment with a key, even if it has been reversed.
+func moveOf(in *luafsm.Tracer, ledger string, key lua.LValue) Move {
+	move, _ := parseMove(whatOf(in, ledger, key))
+	return move
+}
+
+func whatOf(in *luafsm.Tracer, ledger string, key lua.LValue) string {
+	what, _ := valueAt(in, entryField(ledger, key, "what")).(lua.LString)
+	return string(what)
+}
+
+// parseMove reads the field "what" of a payment: "KIND AMOUNT LENGTH FIRST SECOND", where LENGTH is that of the
+// first account's name. A reversed payment has a word before that. Any other text gives the zero Move.
+func parseMove(what string) (move Move, reversed bool) {
+	what, reversed = strings.CutPrefix(what, "reversed ")
+	parts := strings.SplitN(what, " ", 4)
+	if len(parts) < 4 {
+		return Move{}, false
+	}
+	kind, accounts := parts[0], parts[3]
+	amount, err := strconv.ParseInt(parts[1], 10, 64)
+	if err != nil {
+		return Move{}, false
+	}
+	length, err := strconv.Atoi(parts[2])
+	if err != nil || length < 0 || length >= len(accounts) {
+		return Move{}, false
+	}
+	first, second := accounts[:length], accounts[length+1:]
+	if kind == "deposit" {
+		return Move{Amount: amount, To: first}, reversed
+	}
+	return Move{Amount: amount, From: first, To: second}, reversed
+}
