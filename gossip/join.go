@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"math/rand/v2"
 	"net/netip"
 	"slices"
 	"sync"
@@ -34,7 +35,9 @@ func (g *Gossip) seek(cfg Config) {
 		}
 		pause := seekAfter
 		if missing {
-			pause, wait = wait, min(2*wait, seekWaitMax)
+			// Nodes that retry in step could each keep reaching themselves through a round-robin balancer.
+			pause = wait/2 + rand.N(wait/2)
+			wait = min(2*wait, seekWaitMax)
 		} else {
 			wait = seekWaitMin
 		}

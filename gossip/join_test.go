@@ -1,9 +1,12 @@
 package gossip
 
 import (
+	"context"
 	"fmt"
+	"net"
 	"net/netip"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -73,6 +76,37 @@ func TestSeekingAwaitsEveryJoinAddress(t *testing.T) {
 		awaitPeer(t, p, "the end of seeking", func() bool { return !p.Seeking() })
 		if got := len(p.Members()); got != 3 {
 			t.Errorf("the node knows %d members, want 3", got)
+		}
+	})
+}
+
+// The only join address is a round-robin balancer, and the nodes start in its order. So each reaches
+// itself, and would do so at every retry if they kept that order.
+func TestRoundRobinBalancer(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		addrs := memnet.Addrs(t, 3)
+		balancer := memnet.Addrs(t, 1)[0]
+		var turn atomic.Int64
+		dial := func(ctx context.Context, addr string) (net.Conn, error) {
+			if addr == balancer {
+				addr = addrs[int(turn.Add(1)-1)%len(addrs)]
+			}
+			return memnet.Dialer(t)(ctx, addr)
+		}
+		var peers []*peer
+		for i, addr := range addrs {
+			peers = append(peers, startPeer(t, fmt.Sprint("n", i+1), func(c *peerConfig) {
+				c.Bind = addr
+				c.Join = []string{balancer}
+				c.Dial = dial
+			}))
+			time.Sleep(10 * time.Millisecond)
+		}
+		time.Sleep(3 * time.Minute) // some 30 retries each, so that luck plays no part
+		for _, p := range peers {
+			if got := len(p.Members()); got != 3 {
+				t.Errorf("%s knows %d members, want 3", p.name, got)
+			}
 		}
 	})
 }
