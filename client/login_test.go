@@ -14,6 +14,8 @@ func TestParseTarget(t *testing.T) {
 	for text, want := range map[string]string{
 		"a:1, b:2":                                      "a:1,b:2",
 		"syncsh://anna:" + secret + "@a:1,b:2":          "syncsh://anna:" + secret + "@a:1,b:2",
+		"\ufeff# nodes\r\na:1\r\n\r\nb:2,\nc:3\n":       "a:1,b:2,c:3",
+		"syncsh://anna:" + secret + "@a:1\nb:2\n":       "syncsh://anna:" + secret + "@a:1,b:2",
 		"syncsh://anna@a:1":                             "syncsh://anna@a:1",
 		`"syncsh://anna:` + secret + `@a:1"`:            "",
 		"anna:" + secret + "@a:1":                       "",
