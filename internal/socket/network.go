@@ -15,6 +15,10 @@ type Network interface {
 	// Lookup and Dial are like this package's functions.
 	Lookup(ctx context.Context, addr string) ([]netip.AddrPort, error)
 	Dial(ctx context.Context, endpoints []netip.AddrPort) (net.Conn, error)
+	// HostAddrs returns the addresses of the host's interfaces that are up.
+	HostAddrs() ([]HostAddr, error)
+	// Source returns the address from which the host would send to an endpoint. It sends nothing.
+	Source(to netip.AddrPort) (netip.Addr, error)
 }
 
 // A PacketConn is the part of a *net.UDPConn that gossip needs.

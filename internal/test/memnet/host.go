@@ -17,11 +17,12 @@ const (
 	ephemeralMin = 32768
 )
 
-// A Host is one IP address of a Net. It implements socket.Network.
+// A Host is a machine on a Net. It starts with one IP address, and implements socket.Network.
 type Host struct {
 	net    *Net
-	ip     netip.Addr
-	chosen uint16 // the number of ephemeral ports so far
+	ip     netip.Addr   // the one that it started with
+	addrs  []netip.Addr // those that it has now
+	chosen uint16       // the number of ephemeral ports so far
 	frozen bool
 	thawed sync.Cond
 }
@@ -51,7 +52,7 @@ func (n *Net) Host(addr string) *Host {
 func (n *Net) host(ip netip.Addr) *Host {
 	h := n.hosts[ip]
 	if h == nil {
-		h = &Host{net: n, ip: ip}
+		h = &Host{net: n, ip: ip, addrs: []netip.Addr{ip}}
 		h.thawed.L = &n.mu
 		n.hosts[ip] = h
 	}
@@ -120,16 +121,16 @@ func (h *Host) Lookup(ctx context.Context, addr string) ([]netip.AddrPort, error
 	if err != nil {
 		return nil, err
 	}
-	hosts, delay := h.net.resolve(name)
+	ips, delay := h.net.resolve(name)
 	if err := sleep(ctx, delay); err != nil {
 		return nil, err
 	}
-	if len(hosts) == 0 {
+	if len(ips) == 0 {
 		return nil, &net.DNSError{Name: name, Err: "no such host", IsNotFound: true}
 	}
 	var endpoints []netip.AddrPort
-	for _, found := range hosts {
-		endpoint, err := netip.ParseAddrPort(net.JoinHostPort(found.ip.String(), port))
+	for _, ip := range ips {
+		endpoint, err := netip.ParseAddrPort(net.JoinHostPort(ip.String(), port))
 		if err != nil {
 			return nil, err
 		}
@@ -138,13 +139,20 @@ func (h *Host) Lookup(ctx context.Context, addr string) ([]netip.AddrPort, error
 	return endpoints, nil
 }
 
-func (n *Net) resolve(name string) (hosts []*Host, delay time.Duration) {
+func (n *Net) resolve(name string) (ips []netip.Addr, delay time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.lookupDelay != nil {
 		delay = n.lookupDelay(name)
 	}
-	return n.names[name], delay
+	for _, h := range n.names[name] {
+		for _, ip := range h.addrs {
+			if n.hosts[ip] == h {
+				ips = append(ips, ip)
+			}
+		}
+	}
+	return ips, delay
 }
 
 // Connect is a client.Config.Dial for a client on this host.
@@ -152,14 +160,14 @@ func (h *Host) Connect(ctx context.Context, addr string) (net.Conn, error) {
 	return socket.Connect(ctx, h, addr)
 }
 
-// endpoint returns the host's address with a port, which it chooses if that is 0. The caller holds
+// endpoint returns an address with a port, which the host chooses if that is 0. The caller holds
 // the network's mutex.
-func (h *Host) endpoint(port uint16) netip.AddrPort {
+func (h *Host) endpoint(ip netip.Addr, port uint16) netip.AddrPort {
 	if port == 0 {
 		port = ephemeralMin + h.chosen%ephemeralMin
 		h.chosen++
 	}
-	return netip.AddrPortFrom(h.ip, port)
+	return netip.AddrPortFrom(ip, port)
 }
 
 func sleep(ctx context.Context, d time.Duration) error {

@@ -9,7 +9,8 @@
 //	})
 //
 // It has what a node can observe of TCP, UDP and DNS: order, buffers, latency, bandwidth, loss and
-// the backoff of retransmissions. It has no congestion control, and never loses an acknowledgement.
+// the backoff of retransmissions, and hosts on several networks. It has no congestion control, and
+// never loses an acknowledgement.
 //
 // Virtual time advances only while every goroutine waits for a channel, a timer or a sync.Cond. So
 // computing takes no time, and a test hangs if it polls without sleeping, or sleeps with a mutex that
@@ -30,8 +31,8 @@ type Net struct {
 	mu        sync.Mutex
 	hosts     map[netip.Addr]*Host
 	names     map[string][]*Host
-	listeners map[netip.AddrPort]*listener
-	ports     map[netip.AddrPort]*packetConn
+	listeners map[place]*listener
+	ports     map[place]*packetConn
 	streams   map[*stream]bool // until they are aborted
 	dialed    int
 
@@ -54,8 +55,8 @@ func newNet() *Net {
 		boot:      time.Now().Add(-time.Hour),
 		hosts:     map[netip.Addr]*Host{},
 		names:     map[string][]*Host{},
-		listeners: map[netip.AddrPort]*listener{},
-		ports:     map[netip.AddrPort]*packetConn{},
+		listeners: map[place]*listener{},
+		ports:     map[place]*packetConn{},
 		streams:   map[*stream]bool{},
 	}
 }
@@ -111,7 +112,7 @@ func (n *Net) Dialed() int {
 	return n.dialed
 }
 
-// Name makes a name resolve to the given hosts.
+// Name makes a name resolve to the addresses of the given hosts, except the hidden ones.
 func (n *Net) Name(name string, hosts ...*Host) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

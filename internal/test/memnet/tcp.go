@@ -19,25 +19,24 @@ const (
 
 // A listener is a TCP port. It is open while it is in Net.listeners.
 type listener struct {
-	host    *Host
-	addr    netip.AddrPort
+	place
 	backlog chan *conn
 }
 
 // Listen opens a TCP port.
 func (h *Host) Listen(addr string) (net.Listener, error) {
-	wanted, err := netip.ParseAddrPort(addr)
-	if err != nil {
-		return nil, err
-	}
 	n := h.net
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	l := &listener{h, h.endpoint(wanted.Port()), make(chan *conn, backlogMax)}
-	if n.listeners[l.addr] != nil {
+	at, err := h.bind(addr)
+	if err != nil {
+		return nil, err
+	}
+	l := &listener{at, make(chan *conn, backlogMax)}
+	if n.listeners[l.place] != nil {
 		return nil, syscall.EADDRINUSE
 	}
-	n.listeners[l.addr] = l
+	n.listeners[l.place] = l
 	return l, nil
 }
 
@@ -56,10 +55,10 @@ func (l *listener) Close() error {
 	n := l.host.net
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.listeners[l.addr] != l {
+	if n.listeners[l.place] != l {
 		return net.ErrClosed
 	}
-	delete(n.listeners, l.addr)
+	delete(n.listeners, l.place)
 	close(l.backlog)
 	for c := range l.backlog {
 		c.in.abort()
@@ -87,7 +86,7 @@ func (h *Host) dial(ctx context.Context, to netip.AddrPort) (*conn, error) {
 	h.awaitThaw()
 	n.mu.Lock()
 	n.dialed++
-	syn := Packet{From: h, To: n.host(to.Addr()), Conn: n.dialed}
+	syn := Packet{From: h, To: h.destination(to.Addr()), Conn: n.dialed}
 	n.mu.Unlock()
 	if err := n.handshake(ctx, syn); err != nil {
 		return nil, err
@@ -95,11 +94,15 @@ func (h *Host) dial(ctx context.Context, to netip.AddrPort) (*conn, error) {
 
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	l := n.listeners[to]
+	l := socketAt(n.listeners, place{syn.To, to})
 	if l == nil || len(l.backlog) == backlogMax {
 		return nil, syscall.ECONNREFUSED
 	}
-	from := h.endpoint(0)
+	source, err := h.source(to.Addr())
+	if err != nil {
+		return nil, err
+	}
+	from := h.endpoint(source, 0)
 	outbound := n.newStream(syn)
 	inbound := n.newStream(syn.opposite())
 	l.backlog <- &conn{net: n, in: outbound, out: inbound, local: to, remote: from}

@@ -15,8 +15,7 @@ const datagramsMax = 256
 
 // A packetConn is a UDP port. It is open while it is in Net.ports.
 type packetConn struct {
-	host    *Host
-	addr    netip.AddrPort
+	place
 	arrived chan datagram
 }
 
@@ -27,18 +26,18 @@ type datagram struct {
 
 // ListenPacket opens a UDP port.
 func (h *Host) ListenPacket(addr string) (socket.PacketConn, error) {
-	wanted, err := netip.ParseAddrPort(addr)
-	if err != nil {
-		return nil, err
-	}
 	n := h.net
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	c := &packetConn{h, h.endpoint(wanted.Port()), make(chan datagram, datagramsMax)}
-	if n.ports[c.addr] != nil {
+	at, err := h.bind(addr)
+	if err != nil {
+		return nil, err
+	}
+	c := &packetConn{at, make(chan datagram, datagramsMax)}
+	if n.ports[c.place] != nil {
 		return nil, syscall.EADDRINUSE
 	}
-	n.ports[c.addr] = c
+	n.ports[c.place] = c
 	return c, nil
 }
 
@@ -55,21 +54,33 @@ func (c *packetConn) WriteToUDPAddrPort(b []byte, to netip.AddrPort) (int, error
 	n := c.host.net
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.ports[c.addr] != c {
+	if n.ports[c.place] != c {
 		return 0, net.ErrClosed
 	}
-	delay, arrives := n.route(Packet{From: c.host, To: n.host(to.Addr()), Bytes: len(b)})
+	from := c.addr
+	if from.Addr().IsUnspecified() {
+		source, err := c.host.source(to.Addr())
+		if err != nil {
+			return 0, err
+		}
+		from = netip.AddrPortFrom(source, from.Port())
+	}
+	if from.Addr().Is4() != to.Addr().Is4() {
+		return 0, syscall.EAFNOSUPPORT
+	}
+	target := place{c.host.destination(to.Addr()), to}
+	delay, arrives := n.route(Packet{From: c.host, To: target.host, Bytes: len(b)})
 	if arrives && !c.host.frozen {
-		d := datagram{c.addr, bytes.Clone(b)}
-		time.AfterFunc(delay, func() { n.deliver(d, to) })
+		d := datagram{from, bytes.Clone(b)}
+		time.AfterFunc(delay, func() { n.deliver(d, target) })
 	}
 	return len(b), nil
 }
 
-func (n *Net) deliver(d datagram, to netip.AddrPort) {
+func (n *Net) deliver(d datagram, to place) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if c := n.ports[to]; c != nil && len(c.arrived) < datagramsMax {
+	if c := socketAt(n.ports, to); c != nil && len(c.arrived) < datagramsMax {
 		c.arrived <- d
 	}
 }
@@ -81,10 +92,10 @@ func (c *packetConn) Close() error {
 	n := c.host.net
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.ports[c.addr] != c {
+	if n.ports[c.place] != c {
 		return net.ErrClosed
 	}
-	delete(n.ports, c.addr)
+	delete(n.ports, c.place)
 	close(c.arrived)
 	return nil
 }
