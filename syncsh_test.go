@@ -247,28 +247,36 @@ func TestLintWarningsAreReported(t *testing.T) {
 
 func TestErrorsNameFields(t *testing.T) {
 	for field, cfg := range map[string]syncsh.Config{
-		"Config.Addr: a node that has peers":     {Join: []string{"127.0.0.1:1"}},
-		"Config.Addr: address":                   {Addr: "nonsense"},
-		"Config.Join":                            {Addr: "127.0.0.1:0", Join: []string{"nonsense"}},
-		"Config.Expect":                          {Addr: "127.0.0.1:0", Expect: 99},
-		"Config.Name":                            {Name: "a b"},
-		"Config.Durability":                      {Durability: "granite"},
-		"Config.Durability: fsync requires":      {Durability: "fsync"},
-		"Config.BackupTo: S3 support is not":     {BackupTo: "s3://backups"},
-		"Config.BackupTo: scheduled":             {BackupKeep: 3},
-		"Config.BackupEvery":                     {BackupTo: "backups", BackupEvery: time.Millisecond},
-		"Config.Memory":                          {Memory: -1},
-		"Config.Scripts: can't read its root":    {Scripts: os.DirFS("missing")},
-		"set Config.KeyFile":                     {Addr: "0.0.0.0:0"},
-		"Config.KeyFile: key file":               {KeyFile: "missing"},
-		"Config.Library":                         {Library: []string{"countr"}},
-		"Config.Scripts: contains no *.lua":      {Scripts: luaFiles()},
-		"Config.Scripts: a.lua:1:":               {Scripts: luaFiles("a.lua", "local = 1")},
-		"Config.Scripts: two scripts are named ": {Scripts: luaFiles("kv.lua", `object "mine"`), Library: []string{"kv"}},
+		"Config.Addr: a node that has peers":      {Join: []string{"127.0.0.1:1"}},
+		"Config.Addr: address":                    {Addr: "nonsense"},
+		"Config.Join":                             {Addr: "127.0.0.1:0", Join: []string{"nonsense"}},
+		"Config.Advertise 192.0.2.0/24: the node": {Addr: "127.0.0.1:0", Advertise: "192.0.2.0/24"},
+		"Config.Expect":                           {Addr: "127.0.0.1:0", Expect: 99},
+		"Config.Name":                             {Name: "a b"},
+		"Config.Durability":                       {Durability: "granite"},
+		"Config.Durability: fsync requires":       {Durability: "fsync"},
+		"Config.BackupTo: S3 support is not":      {BackupTo: "s3://backups"},
+		"Config.BackupTo: scheduled":              {BackupKeep: 3},
+		"Config.BackupEvery":                      {BackupTo: "backups", BackupEvery: time.Millisecond},
+		"Config.Memory":                           {Memory: -1},
+		"Config.Scripts: can't read its root":     {Scripts: os.DirFS("missing")},
+		"set Config.KeyFile":                      {Addr: "0.0.0.0:0"},
+		"Config.KeyFile: key file":                {KeyFile: "missing"},
+		"Config.Library":                          {Library: []string{"countr"}},
+		"Config.Scripts: contains no *.lua":       {Scripts: luaFiles()},
+		"Config.Scripts: a.lua:1:":                {Scripts: luaFiles("a.lua", "local = 1")},
+		"Config.Scripts: two scripts are named ":  {Scripts: luaFiles("kv.lua", `object "mine"`), Library: []string{"kv"}},
 	} {
 		if _, err := syncsh.Start(t.Context(), cfg); err == nil || !strings.Contains(err.Error(), field) || (strings.Contains(err.Error(), " --") && cfg.Library == nil) {
 			t.Errorf("%v, want %s", err, field)
 		}
+	}
+}
+
+func TestAdvertiseSubnet(t *testing.T) {
+	addr := wiretest.Addrs(t, 1)[0]
+	if got := startNode(t, syncsh.Config{Addr: addr, Advertise: "127.0.0.0/8", Expect: 1}).Addr(); got != addr {
+		t.Errorf("the node advertises %s, want %s", got, addr)
 	}
 }
 

@@ -254,6 +254,8 @@ type Migration = command.Migration
 //
 //		Stranger string // a node of another cluster that gossip has recently refused
 //
+//		AddrFault string // why other nodes may be unable to reach Addr, with the remedy after "; "
+//
 //		LogWrites       uint64  // writes to the log since the node started
 //		LogWriteSeconds float64 // their total duration, including fsync
 //

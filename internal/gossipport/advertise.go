@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 	"regexp"
+	"slices"
 
 	"github.com/syncsh/syncsh/internal/socket"
 )
@@ -23,7 +24,7 @@ func Advertised(network socket.Network, bind, advertise string) (netip.AddrPort,
 	if err != nil {
 		return netip.AddrPort{}, fmt.Errorf("%w: %w", ErrBadConfig, err) // err already includes the address
 	}
-	a := addrs[0]
+	a := served(addrs, bind)
 	if a.Port() == 0 {
 		return netip.AddrPort{}, fmt.Errorf("%w: address %s: port must not be 0", ErrBadConfig, addr)
 	}
@@ -40,11 +41,27 @@ func Advertised(network socket.Network, bind, advertise string) (netip.AddrPort,
 	if advertise != "" {
 		return netip.AddrPort{}, fmt.Errorf("%w: cannot advertise the wildcard address %s", ErrBadConfig, advertise)
 	}
-	ip, err := ownAddr()
+	ip, err := ownAddr(network)
 	if err != nil {
 		return netip.AddrPort{}, err
 	}
 	return netip.AddrPortFrom(ip, a.Port()), nil
+}
+
+// served returns the one of a name's addresses that leads to the bound socket: the bound address, or
+// else the first of its family, because the socket serves no other. A wildcard serves both families.
+func served(addrs []netip.AddrPort, bind string) netip.AddrPort {
+	bound, err := netip.ParseAddrPort(bind)
+	if err != nil || bound.Addr().IsUnspecified() {
+		return addrs[0]
+	}
+	if i := slices.IndexFunc(addrs, func(a netip.AddrPort) bool { return a.Addr() == bound.Addr() }); i >= 0 {
+		return addrs[i]
+	}
+	if i := slices.IndexFunc(addrs, func(a netip.AddrPort) bool { return a.Addr().Is4() == bound.Addr().Is4() }); i >= 0 {
+		return addrs[i]
+	}
+	return addrs[0] // a proxy may translate between the families
 }
 
 // isHostName reports whether addr has a name that other hosts may resolve differently.
@@ -54,43 +71,26 @@ func isHostName(addr string) bool {
 	return err != nil && host != "" && host != "localhost"
 }
 
-type hostAddr struct {
-	iface string
-	ip    netip.Addr
-}
-
 // ownAddr picks an address of this host that others are likely to reach.
-func ownAddr() (netip.Addr, error) {
-	ifaces, err := net.Interfaces()
+func ownAddr(network socket.Network) (netip.Addr, error) {
+	addrs, err := network.HostAddrs()
 	if err != nil {
 		return netip.Addr{}, fmt.Errorf("%w: no address to advertise: %w", ErrBadConfig, err)
-	}
-	var addrs []hostAddr
-	for _, iface := range ifaces {
-		if iface.Flags&net.FlagUp == 0 {
-			continue
-		}
-		ifaddrs, _ := iface.Addrs() // the interface may be gone by now
-		for _, a := range ifaddrs {
-			if prefix, err := netip.ParsePrefix(a.String()); err == nil {
-				addrs = append(addrs, hostAddr{iface.Name, prefix.Addr()})
-			}
-		}
 	}
 	return bestAddr(addrs)
 }
 
-func bestAddr(addrs []hostAddr) (netip.Addr, error) {
-	var best hostAddr
+func bestAddr(addrs []socket.HostAddr) (netip.Addr, error) {
+	var best socket.HostAddr
 	for _, a := range addrs {
-		if a.rank() > best.rank() {
+		if rank(a) > rank(best) {
 			best = a
 		}
 	}
-	if best.rank() == 0 {
+	if rank(best) == 0 {
 		return netip.Addr{}, fmt.Errorf("%w: no address to advertise", ErrBadConfig)
 	}
-	return best.ip, nil
+	return best.IP, nil
 }
 
 // hostOnly matches the interfaces that container engines and hypervisors create for their
@@ -101,11 +101,11 @@ var hostOnly = regexp.MustCompile(`^(docker|br-[0-9a-f]{12}$|podman|cni|flannel|
 // rank scores an address for advertising. Private IPv4 addresses score highest, since hosts
 // that also have a public address usually talk over their private network. An address with
 // rank 0 is never advertised.
-func (a hostAddr) rank() int {
-	switch ip := a.ip; {
+func rank(a socket.HostAddr) int {
+	switch ip := a.IP; {
 	case ip.IsLoopback():
 		return 1
-	case !ip.IsGlobalUnicast() || hostOnly.MatchString(a.iface):
+	case !ip.IsGlobalUnicast() || hostOnly.MatchString(a.Interface):
 		return 0
 	case ip.Is4() && ip.IsPrivate():
 		return 4

@@ -20,10 +20,10 @@ func TestBestAddr(t *testing.T) {
 		"docker0=172.17.0.1,eth0=169.254.1.1,lo=127.0.0.1":                                                 "127.0.0.1",
 		"docker0=172.17.0.1": "invalid IP",
 	} {
-		var addrs []hostAddr
+		var addrs []socket.HostAddr
 		for pair := range strings.SplitSeq(host, ",") {
 			iface, ip, _ := strings.Cut(pair, "=")
-			addrs = append(addrs, hostAddr{iface, netip.MustParseAddr(ip)})
+			addrs = append(addrs, socket.HostAddr{Interface: iface, IP: netip.MustParseAddr(ip)})
 		}
 		if got, err := bestAddr(addrs); got.String() != want || got.IsValid() != (err == nil) {
 			t.Errorf("%s: %v, %v, want %s", host, got, err, want)
@@ -45,5 +45,26 @@ func TestOwnNameOnLoopback(t *testing.T) {
 		if got, err := Advertised(socket.System{}, c.bind, c.advertise); got.String() != c.want {
 			t.Errorf("bound to %s, advertising %s: got %v, %v; want %s", c.bind, c.advertise, got, err, c.want)
 		}
+	}
+}
+
+func TestServed(t *testing.T) {
+	var name []netip.AddrPort
+	for _, addr := range []string{"[2001:db8::1]:7400", "192.0.2.1:7400", "192.0.2.2:7400"} {
+		name = append(name, netip.MustParseAddrPort(addr))
+	}
+	for bind, want := range map[string]string{
+		"192.0.2.2:7400":     "192.0.2.2:7400",
+		"192.0.2.2:7000":     "192.0.2.2:7400", // the port is forwarded
+		"10.0.0.1:7400":      "192.0.2.1:7400", // behind a NAT
+		"[2001:db8::9]:7400": "[2001:db8::1]:7400",
+		"[::]:7400":          "[2001:db8::1]:7400",
+	} {
+		if got := served(name, bind); got.String() != want {
+			t.Errorf("bound to %s: got %v, want %s", bind, got, want)
+		}
+	}
+	if got := served(name[:1], "10.0.0.1:7400"); got != name[0] {
+		t.Errorf("without an address of the bound family: got %v, want %v", got, name[0])
 	}
 }

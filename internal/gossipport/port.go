@@ -66,5 +66,8 @@ func (p *Port) Conn() socket.PacketConn { return p.conn }
 // Addr returns the address to which other members send packets.
 func (p *Port) Addr() netip.AddrPort { return p.advertise }
 
+// SetAddr changes the advertised address. It must not be called once gossip has started.
+func (p *Port) SetAddr(addr netip.AddrPort) { p.advertise = addr }
+
 // Close releases the port.
 func (p *Port) Close() error { return p.conn.Close() }

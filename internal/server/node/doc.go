@@ -31,6 +31,7 @@
 //	  -> port.go                accepts connections already, since other starting nodes probe this one
 //	  -> start_probe.go         asks the join addresses whether the name or the directory is wrong; nothing is written yet
 //	  -> start.go               loads the log, checks that no copy of this member is running, and starts gossip
+//	  -> start_address.go       before gossip starts, prefers an address that has worked to a guess
 //	  -> start_join.go          on the loop: a node without a cluster bootstraps one, or asks to join
 //	  -> start.go               restores the snapshot, and starts the replica, the applier and the readers
 //	  -> loop.go                serves; the node is ready once it has applied what its first leader had committed

@@ -141,7 +141,8 @@ func (n *Node) nameTaken(answers []answer) error {
 			ctx, cancel := context.WithTimeout(n.ctx, askTimeout)
 			b, err := n.ask(ctx, m.Addr)
 			cancel()
-			if err == nil && b.welcome.NodeID.String() == m.ID {
+			// The node's own former address, such as a loopback one, may lead to this very process.
+			if err == nil && b.welcome.NodeID.String() == m.ID && b.welcome.Run != n.run {
 				return n.refusedName(b.welcome.NodeID, m.Addr)
 			}
 		}

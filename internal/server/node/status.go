@@ -195,7 +195,7 @@ func (l *loop) bootStatus() wire.NodeStatus {
 		Arch: runtime.GOOS + "/" + runtime.GOARCH, Waits: l.waits, ClockMs: l.cfg.Now().UnixMilli(), FilesMax: FilesMax(), Keys: l.keys().Marks(),
 		HistorySeconds: int64(l.cfg.History.Age.Seconds()), HistoryBytes: l.cfg.History.Bytes,
 		LeaseReads: l.cfg.LeaseReads, Insecure: l.cfg.Insecure, Certificate: l.certificate.Status(), Overcommitted: l.overcommitted(),
-		Stranger: l.stranger(),
+		Stranger: l.stranger(), AddrFault: l.currentAddrFault(),
 	}
 }
 
