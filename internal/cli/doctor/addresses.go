@@ -4,6 +4,7 @@ import (
 	"context"
 	"math"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -54,6 +55,9 @@ func copies(a, b *client.NodeStatus, within time.Duration) bool {
 func address(ctx context.Context, addr string, conf client.Config, s *client.Status) (Check, *client.NodeStatus) {
 	member := slices.IndexFunc(s.Nodes, func(n client.StatusNode) bool { return n.Addr == addr })
 	n, err := statusAt(ctx, addr, conf)
+	if err == nil && n.AddrFault != "" && (n.Cluster == "" || n.Cluster == s.Cluster) {
+		return addrFault(n), n
+	}
 	if member >= 0 && s.Nodes[member].Alive && s.Nodes[member].Via == "" {
 		return Check{}, n // it has just responded there
 	}
@@ -74,6 +78,13 @@ func address(ctx context.Context, addr string, conf client.Config, s *client.Sta
 		c.Status, c.Seen = OK, "node "+n.Name
 	}
 	return c, n
+}
+
+// addrFault reports why other nodes may be unable to reach a node. Only that node can tell, and they
+// can't ask it.
+func addrFault(n *client.NodeStatus) Check {
+	seen, advice, _ := strings.Cut(n.AddrFault, "; ")
+	return Check{"advertise", n.Name, Warn, seen, advice}
 }
 
 // statusAt returns the status of the node at addr.

@@ -67,7 +67,7 @@ func occupant(ctx context.Context, o Options) []Check {
 }
 
 // outsider warns if the node at o.Addr is not a member of the cluster s, whose checks then say
-// nothing about it.
+// nothing about it, or if the members may be unable to reach it.
 func outsider(ctx context.Context, o Options, s *client.Status) []Check {
 	if o.Addr == "" || slices.Contains(o.Client.Addrs, o.Addr) || !isTaken(o.Addr) {
 		return nil
@@ -77,6 +77,8 @@ func outsider(ctx context.Context, o Options, s *client.Status) []Check {
 	switch {
 	case client.CodeOf(err) == client.CodeDenied:
 		return []Check{{"port", o.Addr, Warn, "the node there rejects the credentials that the cluster accepts", advice}}
+	case err == nil && n.AddrFault != "" && (n.Cluster == "" || n.Cluster == s.Cluster):
+		return []Check{addrFault(n)}
 	case err == nil && (n.Cluster != s.Cluster || !slices.ContainsFunc(s.Nodes, func(m client.StatusNode) bool { return m.ID == n.ID })):
 		return []Check{{"port", o.Addr, Warn, "node " + n.Name + " is not a member of this cluster", advice}}
 	}
