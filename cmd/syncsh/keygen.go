@@ -22,6 +22,10 @@ func newKeygen() *cobra.Command {
 a member and an administrator of the cluster, so copy it only to the nodes. An
 existing file is never overwritten.
 
+Give each cluster its own key, including a copy for staging or a restore drill.
+If two clusters share one, a new node that gets the address of a dead member of
+the other cluster joins that one, and takes its peers along.
+
 To rotate the key without downtime:
 
   1. Add a second key to the file with --add.

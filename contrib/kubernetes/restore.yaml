@@ -1,4 +1,5 @@
 # Restores the newest backup into a new volume for syncsh-0. Follow the steps in contrib/README.md.
+# A copy beside the original needs its own key in the Secret syncsh-key.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
