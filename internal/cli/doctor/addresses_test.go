@@ -7,8 +7,12 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/server/node"
 	"github.com/syncsh/syncsh/internal/test/memnet"
+	"github.com/syncsh/syncsh/internal/wire"
+	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
 // startOn starts a node on a host of the in-memory network.
@@ -73,6 +77,25 @@ func TestAddressHasLeftTheHost(t *testing.T) {
 		expectCheck(t, addresses(t.Context(), conf, statusOf(t, conf)), Check{"advertise", "n1", Warn,
 			"this host no longer has the address 10.0.0.1 that the node advertises", "restore it, or restart the node with another in --advertise"})
 	})
+}
+
+// The cluster is at --connect, and the node that it can't reach at --addr.
+func TestLocalNodeGivesItsReason(t *testing.T) {
+	status, err := wire.EncodeNodeStatus(&wire.NodeStatus{Name: "n2", AddrFault: "finding; remedy"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	local := &wiretest.Node{Handle: func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
+		values := codec.AppendBytes(codec.AppendArrayLen(nil, 1), status)
+		return wire.AppendReply(b, r.ID, command.AppendOK(nil, 0, values))
+	}}
+	addr, err := local.Start()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer local.Stop()
+	o := Options{Addr: addr, Client: client.Config{Timeout: wiretest.Patience}}
+	expectCheck(t, outsider(t.Context(), o, &client.Status{Cluster: "c1"}), Check{"advertise", "n2", Warn, "finding", "remedy"})
 }
 
 func statusOf(t *testing.T, conf client.Config) *client.Status {
