@@ -68,6 +68,7 @@ func TestHostileScripts(t *testing.T) {
 		{"24 cyclic json", `local t = {} t.t = t return json.encode(t)`, "script: t.lua:4: json.encode: tables are nested too deep, or a table contains itself"},
 		{"25 function", `self.x = {y = print}`, "script: t:run: t.x.y: functions can't be replicated"},
 		{"25 function as key", `self.x = {[print] = 1}`, "script: t:run: t.x: functions can't be keys in replicated state"},
+		{"loop of folding marks", `local fold, s = require("syncsh.text").fold, ("\205\132\204\163"):rep(1e4) while true do fold(s) end`, "budget: t.lua:4: instruction limit reached"},
 		{"loop of a long pattern", `local p = ("x"):rep(16e6) .. "." while true do (""):find(p) end`, "budget: t.lua:4: instruction limit reached"},
 		{"loop of a long match", `local p = ("x"):rep(16e6) .. "." while true do (""):match(p) end`, "budget: t.lua:4: instruction limit reached"},
 		{"loop of a long key of a string", `local s, k = "x", ("x"):rep(16e6) while true do local f = s[k] end`, "budget: t.lua:4: instruction limit reached"},
