@@ -14,6 +14,13 @@ const (
 	idleMargin = 10 * time.Second
 	// skipMin is the shortest time worth skipping.
 	skipMin = 2 * time.Minute
+	// dozeAfter is how much of one wait is simulated with those margins. If the wait has an end, the world then
+	// dozes: it skips from timer to timer, and each is followed by only dozeMargin.
+	dozeAfter  = 5 * time.Minute
+	dozeMargin = heartbeatTicks * tickInterval
+	// dozeDiscount divides the time that is simulated while dozing, for Spent. A day then fits in the default limit
+	// of a spec even if nothing can be skipped, and a far longer wait still reaches it.
+	dozeDiscount = 10
 	// horizon is the time beyond which nothing is skipped, so that a wait without a timeout
 	// never ends and the clock can't overflow.
 	horizon = 20 * 365 * 24 * time.Hour
@@ -25,18 +32,49 @@ type idleness struct {
 	applied  raft.Index    // the leader's applied index at the last check
 	messages int           // peer messages in flight
 	skipped  time.Duration
+	dozeAt   time.Duration // the simulated time from which a wait counts as dozed
+	dozed    time.Duration // a part of the simulated time
 }
 
 // Alarm is like After, for an event that a client waits for. SkipIdle never skips past it.
 func (w *World) Alarm(delay time.Duration, run func()) *virtual.Event {
+	w.stayAwake()
 	return w.clock.Alarm(delay, func() {
+		w.stayAwake()
 		w.idle.checkAt = w.clock.Now + idleMargin
 		run()
 	})
 }
 
-// Skipped returns the part of Elapsed that SkipIdle has skipped.
-func (w *World) Skipped() time.Duration { return w.idle.skipped }
+// stayAwake begins a new wait.
+func (w *World) stayAwake() { w.idle.dozeAt = w.simulated() + dozeAfter }
+
+// simulated returns the part of Elapsed that SkipIdle has not skipped.
+func (w *World) simulated() time.Duration { return w.clock.Now - w.idle.skipped }
+
+// Spent returns the time that counts towards a limit: what was simulated, with a discount for dozing.
+func (w *World) Spent() time.Duration {
+	return w.simulated() - w.idle.dozed + w.idle.dozed/dozeDiscount
+}
+
+// dozes reports whether the current wait is long, and has an end.
+func (w *World) dozes() bool { return w.simulated() >= w.idle.dozeAt && w.clock.NextAlarm() < horizon }
+
+// margins say how closely SkipIdle approaches the timers of objects.
+type margins struct {
+	before, after time.Duration
+	skipMin       time.Duration
+}
+
+func (w *World) margins(dozes bool) margins {
+	switch {
+	case !dozes:
+		return margins{before: idleMargin, after: idleMargin, skipMin: skipMin}
+	case len(w.watches) > 0: // a skip would delay an update that is on its way to a client
+		return margins{before: idleMargin, after: idleMargin, skipMin: dozeMargin}
+	}
+	return margins{before: w.leader().skew, after: dozeMargin, skipMin: dozeMargin} // the leader's clock decides when a timer is due
+}
 
 // SkipIdle advances the clock to shortly before the next Alarm or timer of an object, if a
 // healthy cluster would only exchange heartbeats until then. To the nodes it is as if all of
@@ -45,22 +83,32 @@ func (w *World) SkipIdle() {
 	if w.clock.Now < w.idle.checkAt || !w.atRest() {
 		return
 	}
-	w.idle.checkAt = w.clock.Now + idleMargin
+	dozes := w.dozes()
+	if dozes {
+		w.idle.dozed += w.simulated() - w.idle.dozeAt
+		w.idle.dozeAt = w.simulated()
+	}
+	margins := w.margins(dozes)
+	w.idle.checkAt = w.clock.Now + margins.after
 	state := w.leader().Applier.State()
 	if state.Index != w.idle.applied {
 		w.idle.applied = state.Index
 		return
 	}
-	next := w.clock.NextAlarm()
+	until := w.clock.NextAlarm() - idleMargin
 	if ms := state.NextTimer - start; state.NextTimer != 0 && ms < horizon.Milliseconds() {
-		next = min(next, time.Duration(ms)*time.Millisecond)
+		until = min(until, time.Duration(ms)*time.Millisecond-margins.before)
 	}
-	if d := next - w.clock.Now - idleMargin; next < horizon && d >= skipMin {
+	d := until - w.clock.Now
+	if until >= horizon-idleMargin || d < margins.skipMin {
+		return
+	}
+	if d >= skipMin { // shorter ones would drown the story
 		w.Tell("the cluster is idle; skipping %v", d.Round(time.Second))
-		w.clock.Skip(d)
-		w.idle.skipped += d
-		w.idle.checkAt += d
 	}
+	w.clock.Skip(d)
+	w.idle.skipped += d
+	w.idle.checkAt += d
 }
 
 // WhyNotIdle describes what currently prevents SkipIdle from skipping, or returns "". It omits
@@ -77,7 +125,7 @@ func (w *World) WhyNotIdle() string {
 	}
 	soon := w.clock.Now + idleMargin + skipMin
 	for _, m := range w.members { // not only the leader, because a fault may have just removed it
-		if !m.up {
+		if !m.up || w.dozes() {
 			continue
 		}
 		if next := m.Applier.State().NextTimer; next != 0 && next-start < soon.Milliseconds() {
