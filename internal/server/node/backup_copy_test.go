@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -186,5 +187,77 @@ func TestKilledDownloadFreesTheDisk(t *testing.T) {
 		fs.SetSpace(int64(info.Bytes / 2))
 		_, err = cl.Backup(t.Context(), failingFile{}, nil)
 		mustSucceed(t, err)
+	})
+}
+
+// A slowCopyFS takes a second for each write to the file of a snapshot or a copy, and counts them.
+type slowCopyFS struct {
+	persist.FS
+	writes *atomic.Int64
+}
+
+func (f slowCopyFS) Create(path string) (persist.File, error) {
+	file, err := f.FS.Create(path)
+	if err != nil || !strings.HasPrefix(filepath.Base(path), "snapshot-") {
+		return file, err
+	}
+	return slowCopyFile{file, f.writes}, nil
+}
+
+type slowCopyFile struct {
+	persist.File
+	writes *atomic.Int64
+}
+
+func (f slowCopyFile) WriteAt(p []byte, offset int64) (int, error) {
+	f.writes.Add(1)
+	time.Sleep(time.Second)
+	return f.File.WriteAt(p, offset)
+}
+
+// interruptBackup begins a backup, and disconnects half a second later.
+func interruptBackup(t *testing.T, n *Node) {
+	t.Helper()
+	killed := dial(t, n)
+	time.AfterFunc(time.Second/2, func() { killed.Close() })
+	if _, err := killed.Backup(t.Context(), failingFile{}, nil); err == nil {
+		t.Fatal("the backup has ended before its interruption")
+	}
+}
+
+// A backup that is interrupted before its download begins keeps neither its place nor its file.
+func TestInterruptedBackupLeavesNoCopy(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		n, cl := startTallyNode(t, Config{Data: t.TempDir(), FS: slowCopyFS{persist.OSFS(), new(atomic.Int64)}})
+		for range backupsMax {
+			interruptBackup(t, n)
+			time.Sleep(10 * time.Second)
+			wantSnapshotFiles(t, n, 0, 0)
+		}
+		_, err := cl.Backup(t.Context(), failingFile{}, nil)
+		mustSucceed(t, err)
+	})
+}
+
+// The node stops writing a copy for which nobody waits, so the next backup need not wait for its end.
+func TestInterruptedBackupStopsItsCopy(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		var writes atomic.Int64
+		n, cl := startTallyNode(t, Config{Data: t.TempDir(), FS: slowCopyFS{persist.OSFS(), &writes}})
+		_, _, err := cl.Deploy(t.Context(), []client.Script{{Name: "box.lua", Source: `local B = object "box" function B.replicated:put(k) self[k] = ("x"):rep(500000) .. k end`}})
+		mustSucceed(t, err)
+		for key := range 16 {
+			_, err := cl.Call(t.Context(), "box", "put", key)
+			mustSucceed(t, err)
+		}
+		interruptBackup(t, n)
+		time.Sleep(backupIdle / 2)
+		interrupted := writes.Swap(0)
+		whole, err := n.OpenBackup(t.Context())
+		mustSucceed(t, err)
+		whole.Close()
+		if interrupted > writes.Load()/2 {
+			t.Errorf("the interrupted copy took %d writes, want at most half of the %d of a whole one", interrupted, writes.Load())
+		}
 	})
 }
