@@ -3,6 +3,7 @@ package memory
 import (
 	"io/fs"
 	"path"
+	"slices"
 	"strings"
 )
 
@@ -46,11 +47,34 @@ func cgroupLimits(root fs.FS) (limits []cgroupLimit) {
 		case len(fields) < 3:
 		case fields[1] == "":
 			limits = append(limits, cgroupV2.limitsOf(root, fields[2])...)
-		case fields[1] == "memory":
-			limits = append(limits, cgroupV1.limitsOf(root, fields[2])...)
+		case listsMemory(fields[1]):
+			limits = append(limits, mountedV1(root).limitsOf(root, fields[2])...)
 		}
 	}
 	return limits
+}
+
+// listsMemory reports whether a list such as "cpu,memory" has that controller. In version 1, several may share a mount.
+func listsMemory(list string) bool { return slices.Contains(strings.Split(list, ","), "memory") }
+
+// mountedV1 returns cgroupV1 with the actual mount. A shared one has another name, and need not have a link of the usual one.
+func mountedV1(root fs.FS) cgroupFiles {
+	files := cgroupV1
+	if _, err := fs.Stat(root, files.mount); err == nil {
+		return files
+	}
+	mounts, _ := fs.ReadFile(root, "proc/self/mountinfo") // without it, no limit is found
+	for line := range strings.Lines(string(mounts)) {
+		// A line has: ID PARENT DEVICE ROOT MOUNT_POINT ... - TYPE SOURCE OPTIONS
+		before, after, _ := strings.Cut(line, " - ")
+		mount := strings.Fields(before)
+		system := strings.Fields(after)
+		if len(mount) > 4 && len(system) > 2 && system[0] == "cgroup" && listsMemory(system[2]) {
+			files.mount = strings.TrimPrefix(mount[4], "/")
+			break
+		}
+	}
+	return files
 }
 
 // limitsOf returns the limits of a group and of those above it.

@@ -34,6 +34,18 @@ func TestFreeOn(t *testing.T) {
 			"sys/fs/cgroup/memory/memory.usage_in_bytes": "900\n",
 			"sys/fs/cgroup/memory/memory.stat":           "inactive_file 1\ntotal_inactive_file 200\n",
 		}, 300},
+		{"version 1 with another controller, and a link of the usual name", map[string]string{
+			"proc/meminfo": host, "proc/self/cgroup": "4:cpu,memory:/node\n",
+			"sys/fs/cgroup/memory/node/memory.limit_in_bytes": "1000\n",
+			"sys/fs/cgroup/memory/node/memory.usage_in_bytes": "900\n",
+		}, 100},
+		{"version 1 with another controller, and no such link", map[string]string{
+			"proc/meminfo": host, "proc/self/cgroup": "4:memory,hugetlb:/node\n",
+			"proc/self/mountinfo": "30 25 0:26 / /sys/fs/cgroup/cpu rw shared:9 - cgroup cgroup rw,cpu\n" +
+				"31 25 0:27 / /sys/fs/cgroup/hugetlb,memory rw,nosuid shared:10 - cgroup cgroup rw,memory,hugetlb\n",
+			"sys/fs/cgroup/hugetlb,memory/node/memory.limit_in_bytes": "1000\n",
+			"sys/fs/cgroup/hugetlb,memory/node/memory.usage_in_bytes": "900\n",
+		}, 100},
 	} {
 		root := fstest.MapFS{}
 		for name, text := range c.files {
