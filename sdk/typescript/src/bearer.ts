@@ -1,5 +1,5 @@
 // Requests to a gateway: with the visitor's token or, if that fails, as a stranger's.
-import type { _Attempt, _Request } from "./nodes.js";
+import type { _Attempt, _Request } from "./request.js";
 import { now } from "./time.js";
 import type { _Token, _Tokens } from "./tokens.js";
 import { type _Problem, _UNAUTHORIZED, _UNAVAILABLE, _isRefusal } from "./values.js";

@@ -1,6 +1,7 @@
 // One connection that carries many streams: sdk/README.md.
 import { type _Message, messagesOf } from "./messages.js";
-import { type _Attempt, type _Nodes, type _Request, _MISSES, _TRY } from "./nodes.js";
+import { type _Nodes, _MISSES, _TRY } from "./nodes.js";
+import type { _Attempt, _Request } from "./request.js";
 import { after, now, uptime } from "./time.js";
 import { type _Problem, decode, lost } from "./values.js";
 
