@@ -88,11 +88,11 @@ func (p *Past) eachSampled(ctx context.Context, calls []sampled, visit func(orig
 	if len(calls) == 0 {
 		return nil
 	}
+	p.beginItems("sample calls", len(calls))
 	m, err := p.start(calls[0].index - 1)
 	if err != nil {
 		return err
 	}
-	p.expect(uint64(calls[len(calls)-1].index - m.Index()))
 	results := luafsm.Results{Each: nothing}
 	err = p.files.Entries(m.Index(), func(e raft.Entry, _ bool) error {
 		if e.First() != m.Index()+1 {
@@ -102,12 +102,12 @@ func (p *Past) eachSampled(ctx context.Context, calls []sampled, visit func(orig
 			if err := visit(original{calls[0], e, m}); err != nil {
 				return err
 			}
+			p.finishItem()
 		}
 		if len(calls) == 0 {
 			return errEnough
 		}
 		m.Apply(e, &results)
-		p.played(e)
 		return cmp.Or(m.Err(), ctx.Err())
 	})
 	return ignore(err, errEnough)
