@@ -1,5 +1,10 @@
+---@class Invoice
+---@field status "open"|"paid"|"void"
+
 --- A book of invoices. Version 2 replaces the flag `paid` with a status, so that an invoice can be void.
-local Book = object("book", {version = 2})
+---@class Book: syncsh.Object<Book>
+---@field invoices table<string, Invoice>
+local Book = object("book", {version = 2, schema = "Book"})
 
 function Book:init()
   self.invoices = {}
@@ -7,7 +12,7 @@ end
 
 function Book:migrate(from)
   if from < 2 then -- a later version must not run this again
-    for _, inv in pairs(self.invoices) do
+    for _, inv in pairs(self.invoices --[[@as table]]) do -- the editor knows only the new class
       inv.status = inv.paid and "paid" or "open"
       inv.paid = nil
     end

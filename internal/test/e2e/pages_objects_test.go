@@ -59,7 +59,7 @@ func TestDebuggingPage(t *testing.T) {
 	runWithOneNode(t, "docs/DEBUGGING.md", 7)
 }
 
-// TestMigrationsPage finds a mistake in three ways, and repairs it with undo and with load.
+// TestMigrationsPage finds a mistake in three ways, and repairs it with undo and with load. It then converts a table in batches.
 func TestMigrationsPage(t *testing.T) {
 	requireJQ(t)
 	t.Parallel()

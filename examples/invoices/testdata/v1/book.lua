@@ -1,5 +1,7 @@
 --- A book of invoices.
-local Book = object "book"
+---@class Book: syncsh.Object<Book>
+---@field invoices table<string, {paid: boolean}>
+local Book = object("book", {schema = "Book"})
 
 function Book:init()
   self.invoices = {}
