@@ -1,23 +1,26 @@
---- Articles, found by slug, by author and by tag.
-local Blog = object("blog", {strict = true, indexes = {articles = {
-  by_slug = {"slug", unique = true},
-  by_author = {"author"},                    -- equal values sort by id, and so by age
-  by_tag = {"tags[]"},
-}}})
-
 ---@class Article
 ---@field slug string
 ---@field author string
 ---@field tags string[]
 
+--- Articles, found by slug, by author and by tag.
+---@class Blog: syncsh.Object<Blog>
+---@field articles table<integer, Article> by id
+---@field last_id integer
+local Blog = object("blog", {strict = true, schema = "Blog", indexes = {articles = {
+  by_slug = {"slug", unique = true},
+  by_author = {"author"},                    -- equal values sort by id, and so by age
+  by_tag = {"tags[]"},
+}}})
+
 local PAGE = 2                               -- articles; few, so that the walkthrough has a second page
 
 function Blog:init()
-  self.articles = {}                         -- id -> Article
+  self.articles = {}
   self.last_id = 0
 end
 
----@param self table
+---@param self Blog
 ---@param slug string
 ---@return Article article
 ---@return integer id

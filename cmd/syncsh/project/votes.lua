@@ -1,8 +1,13 @@
 --- Votes: who has how many.
-local Votes = object("votes", {strict = true}) -- arguments must fit their annotations
+---@class Votes: syncsh.Object<Votes>
+---@field counts table<string, integer> the votes for each choice
+local Votes = object("votes", {
+  schema = "Votes",                          -- the state must match that class
+  strict = true,                             -- arguments must fit their annotations
+})
 
 function Votes:init()                        -- once, when the object comes into being
-  self.counts = {}                           -- choice -> votes
+  self.counts = {}
 end
 
 --- Adds `n` votes (default 1) for a choice and returns how many it has.
