@@ -10,3 +10,6 @@ func (c *Config) BeforeDryRuns(f func()) {
 		}
 	}
 }
+
+// DuringScans makes the applier call a function whenever a scan for a schema advances.
+func (c *Config) DuringScans(f func()) { c.onScan = f }

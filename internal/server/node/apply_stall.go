@@ -28,7 +28,7 @@ type applierWatch struct {
 	seen       raft.Index    // the value of applying at the last tick
 	seenTrying bool          // and that of trying
 	took       time.Duration // for how long they have had those values, counted in ticks
-	scanning   bool          // the value of scanned at the last tick
+	scanning   bool          // the applier is in a scan, which has advanced lately
 }
 
 // begin runs on the applier, before each item of work.
@@ -42,15 +42,26 @@ func (w *applierWatch) begin(work *replica.Work, a *replica.Applier) {
 	w.applying.Store(uint64(index))
 }
 
+// scanAdvanced runs on the applier. A scan for a schema may take any number of seconds, and takes them on every member.
+// So while it advances, the applier neither stands still nor lags.
+func (n *Node) scanAdvanced() {
+	n.applier.scanned.Store(true)
+	if n.cfg.onScan != nil {
+		n.cfg.onScan()
+	}
+}
+
 // watchApplier runs on every tick.
 func (l *loop) watchApplier() {
 	w := &l.applier
 	index := raft.Index(w.applying.Load())
 	trying := w.trying.Load()
-	w.scanning = w.scanned.Swap(false) // any number of seconds may be normal for that, on every member
-	if index != 0 && index == w.seen && trying == w.seenTrying && !w.scanning {
+	scanned := w.scanned.Swap(false)
+	if index != 0 && index == w.seen && trying == w.seenTrying && !scanned {
 		w.took += TickInterval
+		w.scanning = w.scanning && w.took < stalledAfter
 	} else {
+		w.scanning = scanned
 		w.seen = index
 		w.seenTrying = trying
 		w.took = 0
