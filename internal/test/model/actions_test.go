@@ -41,6 +41,7 @@ var actions = []action{
 	{"draw", 2, func(g *generator) []byte { return g.call("draw") }},
 	{"churn", 12, func(g *generator) []byte { return g.call("churn", 1+g.IntN(8)) }},
 	{"churn and fail", 3, func(g *generator) []byte { return g.call("churn", 4, pick(g, "", "error", "cycle", "budget", "stack")) }},
+	{"mark", 5, func(g *generator) []byte { return g.call("set_mark", pick[any](g, 1, "a", "b", true)) }},
 	{"shrink", 1, func(g *generator) []byte { return g.call("shrink") }},
 	{"arm", 16, func(g *generator) []byte {
 		return g.call("arm", pick(g, "ring", "ring", "ring", "ring", "grow", "cross", "flaky", "optional", "late"), 250*g.IntN(12))
@@ -82,6 +83,9 @@ var actions = []action{
 			if !c.stepwise && g.m.Version() >= command.IndexesMachineVersion { // a duplicate would halt a migration, or block the upgrade
 				c.indexes = uniqueCodes
 			}
+			if hasSchemas(g.m.Version()) {
+				c.schema = pick(g, "", "Loose", "Tight", "Tight")
+			}
 			if raise {
 				c.version++
 			}
@@ -99,6 +103,9 @@ var actions = []action{
 					scripts = append(scripts, command.Script{Name: d.Script, Source: d.Previous})
 				}
 			}
+		}
+		if hasSchemas(g.m.Version()) && g.IntN(2) == 0 {
+			return command.AppendSuspend(nil, nil, scripts)
 		}
 		return deploy(scripts...)
 	}},
@@ -185,18 +192,19 @@ type config struct {
 	version       int
 	stepwise      bool
 	strict        bool
-	omitOptional  bool // omits the method named "optional"
-	noopMigration bool // the script's migrate method changes nothing
-	payAtStep     int  // migration step at which "bonus" pays money into "accounts"; 0 means never
-	indexes       int  // a variant in testdata/items.lua
+	omitOptional  bool   // omits the method named "optional"
+	noopMigration bool   // the script's migrate method changes nothing
+	payAtStep     int    // migration step at which "bonus" pays money into "accounts"; 0 means never
+	indexes       int    // a variant in testdata/items.lua
+	schema        string // the name of a class, or empty
 }
 
 func (c config) script() command.Script {
 	if c.name == "accounts" {
 		c.payAtStep = 0
 	}
-	return command.Script{Name: c.name + ".lua", Source: fmt.Sprintf("local config = {name = %q, version = %d, stepwise = %v, strict = %v, lean = %v, idle = %v, pay_at = %d, indexes = %d} %s",
-		c.name, c.version, c.stepwise, c.strict, c.omitOptional, c.noopMigration, c.payAtStep, c.indexes, objectSource)}
+	return command.Script{Name: c.name + ".lua", Source: fmt.Sprintf("local config = {name = %q, version = %d, stepwise = %v, strict = %v, lean = %v, idle = %v, pay_at = %d, indexes = %d, schema = %q} %s",
+		c.name, c.version, c.stepwise, c.strict, c.omitOptional, c.noopMigration, c.payAtStep, c.indexes, c.schema, objectSource)}
 }
 
 // moneyModule returns the Lua module that migrations use to convert account balances. Paying into

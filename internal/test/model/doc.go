@@ -9,6 +9,7 @@
 //   - sessions: a login that opens many sessions does not displace the only one of another.
 //   - loads: a load gives its objects the backup's state and timers, and changes no others.
 //   - indexes: an index answers as a scan does, and a unique one has no duplicate.
+//   - schemas: an object matches its class, unless it is being migrated or its checks are suspended.
 //   - watch: replaying the changes that a watch reports rebuilds the state.
 //   - live: a live query has the result that running it again would give.
 //   - history: "at" shows the past state, "blame" explains it, and "rehearse" finds no

@@ -30,6 +30,7 @@ var oracles = []oracle{
 	{"sessions", checkSessions},
 	{"loads", checkLoads},
 	{"indexes", checkIndexes},
+	{"schemas", checkSchemas},
 	{"watch", checkWatch},
 	{"live", checkLive},
 	{"history", checkHistory},
@@ -51,6 +52,9 @@ var requiredSituations = map[string]func(s step) bool{
 	"a build of indexes":            func(s step) bool { return s.building || *version < command.IndexesMachineVersion },
 	"a duplicate": func(s step) bool {
 		return strings.Contains(s.result.Message, "unique index") || *version < command.IndexesMachineVersion
+	},
+	"a write that breaks a schema": func(s step) bool {
+		return strings.Contains(s.result.Message, ".mark: expected integer") || !hasSchemas(*version)
 	},
 	"a stack overflow": func(s step) bool { return strings.Contains(s.result.Message, "stack overflow") },
 	"an upgrade during a migration": func(s step) bool {

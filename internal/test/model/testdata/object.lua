@@ -1,6 +1,26 @@
 -- The script of both prototypes. actions_test.go puts a table `config` in front of it.
 local money, junk, items, uuid = require("money"), require("junk"), require("items"), require("syncsh.uuid")
-local T = object(config.name, {version = config.version, stepwise = config.stepwise, strict = config.strict or nil, indexes = items.indexes(config.indexes)})
+
+---@class Loose
+---@field rows integer[]
+---@field trail string
+---@field junk table
+---@field key table
+---@field once? table
+---@field items table
+---@field timer integer
+---@field token? integer
+---@field repaired? integer
+---@field ballast? any
+---@field mark? integer|string
+
+---@class Tight: Loose
+---@field mark? integer
+
+local T = object(config.name, {
+  version = config.version, stepwise = config.stepwise, strict = config.strict or nil, indexes = items.indexes(config.indexes),
+  schema = config.schema ~= "" and config.schema or nil,
+})
 
 function T:init()
   self.rows, self.trail, self.junk, self.key, self.timer = {1, 2, 3, 4}, "", {}, {}, 0
@@ -10,6 +30,7 @@ end
 local function step(self, i)
   if not config.idle then
     self.rows[i], self.trail = money.convert(self.rows[i]), self.trail .. "migrated "
+    self.mark = nil -- or a tighter class could halt the migration for good
     if i == config.pay_at and accounts then accounts:add(1, 500) end
     self.items.migrated = {code = -i, tags = {1, 1 + i % 3}}
     emit("step", uuid.v4())
@@ -93,6 +114,8 @@ end
 if not config.lean then
   function T.replicated:optional(token) emit("rang", token, "optional") end
 end
+
+function T.replicated:set_mark(value) self.mark = value end
 
 function T.replicated:shrink() self.trail = "" end
 
