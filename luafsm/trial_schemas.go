@@ -67,31 +67,31 @@ func (m *Machine) unfitInits(before Outline) (lines []string) {
 		if d.schema == nil || before.roots.named(name) == nil || change.keeps(name) {
 			continue
 		}
-		wrong := m.tryInstance(name)
-		if wrong == nil {
+		mismatch := m.tryAgainstSchemas(command.AppendCreate(nil, 0, 0, m.unusedName(), name))
+		if mismatch == "" { // an init may fail in other ways, for example because it expects a particular name
 			continue
 		}
 		script, line := d.script, d.line
 		if d.init != nil {
 			script, line = d.init.script, d.init.line
 		}
-		unfit := diag.New(diag.InitMismatch, "after init, a new %s would not match its schema: %s", name, wrong.text)
+		unfit := diag.New(diag.InitMismatch, "after init, a new %s would not match its schema: %s", name, mismatch)
 		lines = append(lines, unfit.At(script, line, 1).String())
 	}
 	return lines
 }
 
-// tryInstance creates an instance and rolls it back. It returns nil unless a schema has refused that: an init may
-// fail in other ways, for example because it expects a particular name.
-func (m *Machine) tryInstance(prototype string) (wrong *mismatchError) {
+// tryAgainstSchemas runs a command and rolls it back. It returns the error with which a schema has refused it, or "" if
+// it has succeeded or failed in another way.
+func (m *Machine) tryAgainstSchemas(cmd []byte) (mismatch string) {
 	defer func() { m.store.Verify = m.verify }()
 	m.store.Verify = func(in state.Inspector) error {
 		err := m.verify(in)
-		if found, ok := err.(*mismatchError); ok {
-			wrong = found
+		if wrong, ok := err.(*mismatchError); ok {
+			mismatch = wrong.text
 		}
 		return err
 	}
-	m.DryRun(command.AppendCreate(nil, 0, 0, m.unusedName(), prototype), m.clock, nil)
-	return wrong
+	m.DryRun(cmd, m.clock, nil)
+	return mismatch
 }

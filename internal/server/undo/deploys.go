@@ -31,7 +31,7 @@ func (r *Replay) followDeploy(s *step) error {
 		}
 	}
 	sender := command.Sender{Login: s.Login, As: s.As}
-	return r.mustRun(s, sentBy(sender, command.AppendDeploy(nil, s.Session, s.Serial, scripts)))
+	return r.mustRun(s, sentBy(sender, command.AppendDeployLike(nil, s.Head, scripts)))
 }
 
 // correct updates r.corrected for a deploy that has changed the given scripts.
