@@ -49,7 +49,7 @@ func (c *Checker) locate(t *state.Table) node {
 		shared++
 	}
 	c.trail = c.trail[:shared]
-	for level := shared; level < depth; level++ {
+	for level := shared; level < depth && (level == 0 || at.slot != nil); level++ {
 		t := c.climb[depth-1-level]
 		_, k := c.in.Place(t)
 		slot := at.table.slot(k)
@@ -59,6 +59,9 @@ func (c *Checker) locate(t *state.Table) node {
 		}
 		at = node{t, slot, c.variant(t.AsValue(), slot)}
 		c.trail = append(c.trail, at)
+	}
+	if depth > freeDepth && c.object.Type != nil {
+		c.count(depth - freeDepth)
 	}
 	return at
 }
@@ -87,10 +90,11 @@ func (c *Checker) written(at node, w *state.Logged) {
 	if !restricts {
 		return
 	}
+	if w.New.Kind != state.TableKind {
+		c.writtenScalar(in, t, w)
+	}
 	if w.Shifted > 0 {
 		c.shifted(in, t, w)
-	} else if w.New.Kind != state.TableKind {
-		c.writtenScalar(in, t, w)
 	}
 	if t.list && !c.object.Mixed && !c.stopped {
 		c.gaps(in, t)
@@ -112,9 +116,14 @@ func (c *Checker) writtenTag(at node, old state.Value) {
 	}
 }
 
-// shifted checks the items that table.insert or table.remove has moved. In a plain list, the tables keep their type.
+// shifted checks the items that table.insert or table.remove has moved. In a plain list they keep their type, so only
+// a wrong item that has left the index at which it was written needs a search.
 func (c *Checker) shifted(in state.Value, t *table, w *state.Logged) {
+	if !t.positional && !c.wroteWrongItem {
+		return
+	}
 	for i := 0; i < w.Shifted && !c.stopped; i++ {
+		c.count(1)
 		k := w.Key.Plus(i)
 		if v := c.in.Get(in, k); v.Kind != state.TableKind || t.positional {
 			c.entry(t, k, v, nil)
@@ -128,6 +137,7 @@ func (c *Checker) writtenScalar(in state.Value, t *table, w *state.Logged) {
 	if slot := t.slot(w.Key); slot != nil && slot.accepts(w.New) {
 		return
 	}
+	c.wroteWrongItem = c.wroteWrongItem || (isNumber(w.Key) && w.New.Kind != state.NilKind)
 	if v := c.in.Get(in, w.Key); v.Kind != state.TableKind {
 		c.entry(t, w.Key, v, nil)
 	}
@@ -137,6 +147,14 @@ func (c *Checker) writtenScalar(in state.Value, t *table, w *state.Logged) {
 func (c *Checker) origin(t *state.Table) *Type {
 	if t == nil || c.scanning {
 		return nil
+	}
+	return c.originAbove(t, 1)
+}
+
+// originAbove is origin for the last of the given number of tables that have been climbed.
+func (c *Checker) originAbove(t *state.Table, climbed int) *Type {
+	if climbed > freeDepth {
+		c.count(1)
 	}
 	parent, k := c.in.Origin(t)
 	switch parent {
@@ -148,7 +166,7 @@ func (c *Checker) origin(t *state.Table) *Type {
 		}
 		return nil
 	}
-	return c.known(parent.AsValue(), c.origin(parent)).slot(k)
+	return c.known(parent.AsValue(), c.originAbove(parent, climbed+1)).slot(k)
 }
 
 // known returns the type that a stored table had in the slot that it came from, or nil. The transaction may have
@@ -181,8 +199,7 @@ func (c *Checker) originalTag(t *state.Table, key state.Key) (tag state.Value, w
 	if c.firstTags == nil {
 		c.firstTags = map[state.Key]firstWrites{}
 	} else if c.firstTags[key] == nil {
-		c.read += c.in.Writes()
-		c.charge()
+		c.count(c.in.Writes())
 	}
 	if c.firstTags[key] == nil {
 		c.firstTags[key] = c.firstWritesTo(key)
