@@ -92,3 +92,56 @@ func (r *rig) timeEntry(cmds [][]byte) float64 {
 	}})
 	return time.Since(began).Seconds()
 }
+
+// playersWith returns a script that finds players by name, through an index of the given field. The statement keep
+// may store a copy in the row, and the expression key turns a name into the value to look for.
+func playersWith(field, keep, key string) string {
+	return fmt.Sprintf(`local P = object("players", {indexes = {rows = {by_name = {%q, unique = true}}}})
+function P:init() self.rows = {} end
+function P.replicated:put(id, name) local row = {profile = {name = name}, score = 0} %[2]s self.rows[id] = row end
+function P.replicated:change(id, name) local row = self.rows[id] row.profile.name = name %[2]s end
+function P.replicated:get(_, name) return table.with_index(self, "by_name"):get(%[3]s).score end`, field, keep, key)
+}
+
+// BenchmarkIndexFields is like BenchmarkIndexes, for a nested or folded field beside a plain index of a copy.
+func BenchmarkIndexFields(b *testing.B) {
+	const rows, batch = 50_000, 50
+	for _, c := range []struct{ name, field, key string }{
+		{"nested", "profile.name", "name"},
+		{"folded", "profile.name folded", "name:lower()"},
+	} {
+		for _, method := range []string{"put", "change", "get"} {
+			b.Run(c.name+"/"+method, func(b *testing.B) {
+				byHand, declared := newRig(b), newRig(b)
+				byHand.mustDeploy("players.lua", playersWith("copy", "row.copy = "+c.key, c.key))
+				declared.mustDeploy("players.lua", playersWith(c.field, "", "name"))
+				calls := 0
+				round := func(method string) (ratio float64) {
+					var cmds [][]byte
+					for range batch {
+						id := calls
+						name := calls
+						switch method {
+						case "change":
+							id = calls * 7919 % rows
+						case "get":
+							name = calls * 7919 % rows
+						}
+						cmds = append(cmds, command.AppendCall(nil, 0, 0, "players", method, args(id, fmt.Sprintf("User%d@Example.com", name))))
+						calls++
+					}
+					return declared.timeEntry(cmds) / byHand.timeEntry(cmds)
+				}
+				for calls < rows {
+					round("put")
+				}
+				var ratios []float64
+				for b.Loop() {
+					ratios = append(ratios, round(method))
+				}
+				slices.Sort(ratios)
+				b.ReportMetric(ratios[len(ratios)/2], "declared/by-hand")
+			})
+		}
+	}
+}
