@@ -68,3 +68,18 @@ func GainedParam(m command.Method) (Gained, bool) {
 	}
 	return Gained{}, false
 }
+
+// A GainedOption is a method whose table of options was released without its last field. In Go that table is an
+// unnamed struct, which older programs spell out. So a generated client keeps that method, and adds a second.
+type GainedOption struct {
+	Method  string
+	Options []string // including the last
+}
+
+// HasGainedOption reports whether a method of any object has the name and the options of a GainedOption.
+func HasGainedOption(method string, options []string) bool {
+	matches := func(gained GainedOption) bool {
+		return gained.Method == method && slices.Equal(gained.Options, options)
+	}
+	return slices.ContainsFunc(objects, func(row Object) bool { return slices.ContainsFunc(row.GainedOptions, matches) })
+}

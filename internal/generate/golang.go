@@ -168,7 +168,18 @@ func (g *goFile) object(class string, o command.Object, signatures *signature.Si
 	fmt.Fprintf(g, "func %s(c *client.Client, name string) %s { return %[2]s{syncshObject{c, name}} }\n", constructor, class)
 	names := client{taken: map[string]bool{"Hold": isLock(o), "Consume": isQueue(o)}}
 	for _, m := range methods(o) {
-		g.method(class, names.class(m.Name), m, signatures.Of(o.Name, m))
+		name, s := names.class(m.Name), signatures.Of(o.Name, m)
+		if option, gained := gainedOption(m, s); gained {
+			fullName := names.class(m.Name + "_with_" + option)
+			released := signature.Signature{
+				Doc:     fmt.Sprintf("It is like %s, but lacks the option %q.", fullName, option),
+				Params:  withoutField(s.Params, option),
+				Returns: withoutField(s.Returns, option),
+			}
+			g.method(class, name, m, released)
+			name = fullName
+		}
+		g.method(class, name, m, s)
 	}
 	if isLock(o) && hasLockModes(o) {
 		fmt.Fprintf(g, goHoldWithMode, class)
@@ -272,6 +283,28 @@ type goSignature struct {
 func gainedLastParam(m command.Method, typ string) bool {
 	gained, ok := builtin.GainedParam(m)
 	return ok && gained.GoType == typ
+}
+
+// gainedOption returns the option that m was released without, if it is such a built-in method.
+func gainedOption(m command.Method, s signature.Signature) (option string, gained bool) {
+	if len(s.Params) != 1 {
+		return "", false
+	}
+	options := fieldNames(s.Params[0].Type.Fields)
+	if !builtin.HasGainedOption(m.Name, options) {
+		return "", false
+	}
+	return options[len(options)-1], true
+}
+
+// withoutField returns parameters or results whose records lack the named field.
+func withoutField(records []signature.Field, name string) []signature.Field {
+	records = slices.Clone(records)
+	for i := range records {
+		fields := slices.Clone(records[i].Type.Fields)
+		records[i].Type.Fields = slices.DeleteFunc(fields, func(f signature.Field) bool { return f.Name == name })
+	}
+	return records
 }
 
 func (g *goFile) signatureOf(m command.Method, s signature.Signature) goSignature {

@@ -50,6 +50,19 @@ func _(ctx context.Context, limiter Ratelimiter, patience time.Duration) {
 	limiter.Allow(ctx, "rule", "key", nil, &patience)
 }
 
+// A program that spells out the options of release 0.15 still compiles.
+func _(ctx context.Context, ledger Ledger) {
+	ledger.Configure(ctx, struct {
+		KeyTtl *int64 "syncsh:\"key_ttl\""
+		Keys   *int64 "syncsh:\"keys\""
+	}{})
+	ledger.ConfigureWithStatements(ctx, struct {
+		KeyTtl     *int64 "syncsh:\"key_ttl\""
+		Keys       *int64 "syncsh:\"keys\""
+		Statements *bool  "syncsh:\"statements\""
+	}{})
+}
+
 func main() {
 	for _, values := range [][]any{{1.5, int64(2), int64(3)}, {}} {
 		var d time.Duration
@@ -80,6 +93,8 @@ func TestGoWrappers(t *testing.T) {
 		"pause time.Duration, type_ []string, node Node,",
 		"IdleTimeout *time.Duration `syncsh:\"idle_timeout,seconds\"`",
 		`syncsh:"children"`, `syncsh:"tags,omitempty"`,
+		"func (o Ledger) Reverse(ctx context.Context, key string) (reversed bool, err error)",
+		"func (o Ledger) Statement(", "func (o Ledger) ConfigureWithStatements(", "func (o Ratelimiter) Reset(",
 		"func (o Lock) Hold(", "func (o Pqueue) Consume(",
 	} {
 		if !strings.Contains(string(text), want) {
