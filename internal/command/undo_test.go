@@ -60,3 +60,21 @@ func TestUndoNewerThan010(t *testing.T) {
 		t.Errorf("it is logged as %x, expected %x", got, old)
 	}
 }
+
+// Releases up to 0.15 must recognize an undo that has amended a ledger, and refuse to replay it. So each ledger is
+// logged as a range that none of their ranges contains.
+func TestUndoWithAmendedLedgers(t *testing.T) {
+	want := Undo{Indexes: []uint64{7}, Selections: []Selection{{8, 9, "job", ""}}, Amend: []string{"eu", "us"}}
+	c := Command{Source: UndoSource(nil), Args: AppendUndo(codec.AppendArrayLen(nil, UndoArgs), want)}
+	if got, ok := c.Undo(); !ok || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v and %v, expected %+v", got, ok, want)
+	}
+	if got := want.Arguments(); got != "7 8..9 --by job --amend eu --amend us" {
+		t.Errorf("the arguments are %s", got)
+	}
+	const mark = "a release after 0.15"
+	as015 := Undo{Indexes: []uint64{7}, Selections: []Selection{{8, 9, "job", ""}, {0, 0, mark, "eu"}, {0, 0, mark, "us"}}}
+	if got, old := AppendUndo(nil, want), AppendUndo(nil, as015); !bytes.Equal(got, old) {
+		t.Errorf("it is logged as %x, expected %x", got, old)
+	}
+}

@@ -184,6 +184,8 @@ func (s *scene) adding(o Options, arguments string) Options {
 			o.Fix = number(value)
 		case word == "--keep":
 			o.Keep = slices.Concat(o.Keep, keep(value))
+		case word == "--amend":
+			o.Amend = append(slices.Clip(o.Amend), value)
 		case word == "--skip":
 			o.Skip = append(slices.Clip(o.Skip), value)
 		case word == "--rerun" && strings.Contains(value, ":"):

@@ -50,6 +50,8 @@ func (o origin) undoneBy(u command.Undo) bool {
 type paymentList struct {
 	payments []Payment
 	refunds  map[Move]bool // the moves that would make up for those that were really made
+	// doubts has the findings for payments that may move money twice.
+	doubts []*Finding
 	// reversed has the real payments that reverse has refunded, since the ledger forgets that with their keys.
 	reversed map[paymentID]bool
 }
@@ -175,18 +177,23 @@ func (r *Replay) doubtPayment(kind Kind, s *step, ledger string) {
 	case hasIndex(r.mistake.name.RerunIndexes, s.real.Index):
 		s.allowed = true
 	case slices.Contains(r.mistake.name.Rerun, method):
-	case r.amends(ledger):
-		r.doubted[method] = true
+	default:
 		f := newFinding(kind, method, ledger, s.example())
 		f.Migration = s.isMigration()
-		r.add(f)
-	default: // the ledger blocks anyway, unless it ends up the same
-		r.doubted[method] = true
+		list := r.paymentsIn(ledger)
+		list.doubts = merged(list.doubts, f)
 	}
 }
 
-// DoubtsPayments reports whether --rerun for a prototype:method would let it move money that may move twice.
-func (r *Replay) DoubtsPayments(method string) bool { return r.doubted[method] }
+// paymentBlocks returns the findings for payments that may move money twice. They don't depend on --amend, so an
+// operator sees a refund before choosing a way out. And a retry that pays in place of the mistake leaves the ledger
+// the same once the key has expired.
+func (r *Replay) paymentBlocks() (blocks []*Finding) {
+	for _, ledger := range slices.Sorted(maps.Keys(r.payments)) {
+		blocks = append(blocks, r.payments[ledger].doubts...)
+	}
+	return blocks
+}
 
 // movesOf returns the moves of the payments with the given keys.
 func movesOf(in *luafsm.Tracer, ledger string, keys []lua.LValue) map[lua.LValue]Move {
