@@ -66,10 +66,10 @@ func TestMigrationsPage(t *testing.T) {
 	runWithOneNode(t, "docs/MIGRATIONS.md", 18)
 }
 
-// TestUndoPage undoes a chunk, and keeps a later call.
+// TestUndoPage undoes a chunk and a payment, and keeps a later call.
 func TestUndoPage(t *testing.T) {
 	t.Parallel()
-	runWithOneNode(t, "docs/UNDO.md", 9)
+	runWithOneNode(t, "docs/UNDO.md", 15)
 }
 
 // TestLoadPage loads an object that was dropped.
