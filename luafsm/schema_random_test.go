@@ -125,7 +125,8 @@ func (g schemaMaker) classes(choices []int) (text string, next []int) {
 		next[1+2*g.IntN(len(next)/2)] = max(g.IntN(6)-2, 0)
 	}
 	for i, part := range schemaClasses {
-		if options := strings.Split(part, ";"); i%2 == 1 {
+		if i%2 == 1 {
+			options := strings.Split(part, ";")
 			part = options[next[i]%len(options)]
 		}
 		text += part
