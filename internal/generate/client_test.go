@@ -65,7 +65,7 @@ function B:init() end
 // The clients generated for all built-in objects, and for objects with awkward names, must be valid
 // programs. They are only checked here; the tests in internal/test/e2e run them.
 func TestClients(t *testing.T) {
-	d := describe(t, command.Script{Name: "paint.lua", Source: paintScript}, command.Script{Name: "names.lua", Source: awkwardNamesScript})
+	d := describe(t, marketScript, command.Script{Name: "paint.lua", Source: paintScript}, command.Script{Name: "names.lua", Source: awkwardNamesScript})
 	// A generated client contains fixed runtime code and a class for each object. To check that a
 	// class name never clashes with a name in the runtime code, add an object named after every
 	// capitalized word in the Python and TypeScript runtime code.
@@ -180,7 +180,7 @@ prices.tea = 3  # type: ignore[attr-defined]
 // mypy and pyright.
 func TestPythonPassesTypeCheckers(t *testing.T) {
 	effort.Integration(t)
-	d := describe(t, command.Script{Name: "shop.lua", Source: shadowingScript})
+	d := describe(t, marketScript, command.Script{Name: "shop.lua", Source: shadowingScript})
 	dir := t.TempDir()
 	for name, text := range map[string][]byte{"syncsh.py": Python(d.Objects, signature.Read(&d)), "app.py": []byte(shadowingProgram)} {
 		if err := os.WriteFile(filepath.Join(dir, name), text, 0o600); err != nil {

@@ -74,7 +74,7 @@ func main() {
 `
 
 func TestGoWrappers(t *testing.T) {
-	d := describe(t, command.Script{Name: "paint.lua", Source: paintScript}, command.Script{Name: "names.lua", Source: awkwardNamesScript}, command.Script{Name: "t.lua", Source: goTypes})
+	d := describe(t, marketScript, command.Script{Name: "paint.lua", Source: paintScript}, command.Script{Name: "names.lua", Source: awkwardNamesScript}, command.Script{Name: "t.lua", Source: goTypes})
 	text, err := Go(d.Objects, signature.Read(&d), "main")
 	if err != nil {
 		t.Fatal(err)

@@ -100,9 +100,10 @@ func parseDoc(doc string) (annotations []annotation, text string) {
 		lines = append(lines, comment{line: i + 1, text: line})
 	}
 	annotations, read := parseRun(lines)
+	describesField := inSchemaClass(annotations)
 	var prose []string
 	for i, c := range lines {
-		if !read[i] {
+		if !read[i] && !describesField(c.line) {
 			prose = append(prose, c.text)
 		}
 	}
