@@ -11,6 +11,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/signature"
+	"github.com/syncsh/syncsh/internal/wire"
 )
 
 const helpText = `Enter Lua code. The cluster's objects are global variables:
@@ -61,7 +62,22 @@ func (s *Session) help(l *lua.LState, name string) error {
 	}
 	s.writeLine(text)
 	s.printTables(name)
-	return s.printIndexes(l, name)
+	if _, isObject := s.Object(name); !isObject {
+		return nil
+	}
+	if err := s.printIndexes(l, name); err != nil {
+		return err
+	}
+	return s.printSchema(l, name)
+}
+
+// helpQuery returns a function for the queries of help, which must work without a leader.
+func (s *Session) helpQuery(l *lua.LState) api.QueryFunc {
+	mode := s.mode()
+	if s.Leaderless() {
+		mode = wire.Stale
+	}
+	return func(q []byte) (command.Result, error) { return s.request(l, wire.OpQuery, mode, q) }
 }
 
 // ObjectIn returns the object part of a name such as counter, counter.inc or counter:inc.

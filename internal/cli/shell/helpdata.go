@@ -1,6 +1,6 @@
 package shell
 
-// This file has the help about data: an object's tables, and the types that scripts declare.
+// This file has the help about data: an object's tables and schema, and the types that scripts declare.
 
 import (
 	"fmt"
@@ -8,6 +8,9 @@ import (
 	"slices"
 	"strings"
 
+	lua "github.com/yuin/gopher-lua"
+
+	"github.com/syncsh/syncsh/internal/api"
 	"github.com/syncsh/syncsh/internal/cli/scan"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
@@ -53,6 +56,45 @@ func (s *Session) glance(query []byte, _ bool) (command.Result, error) {
 		return command.Result{}, interrupted
 	}
 	return r, err
+}
+
+// schemaTypesMax limits the classes and aliases in the help for an object.
+const schemaTypesMax = 10
+
+// printSchema ends the help for an object with its class, if it has one, and the types that the class uses.
+func (s *Session) printSchema(l *lua.LState, name string) error {
+	class, err := api.ClassOf(s.helpQuery(l), s.Description(), name)
+	if class == nil {
+		return err
+	}
+	var b strings.Builder
+	keys := class.Names()
+	for i, key := range keys[:min(len(keys), schemaTypesMax)] {
+		t := class.Types[key]
+		title := "  " + withoutArguments(key)
+		if i == 0 {
+			title = "  schema " + class.Class
+		}
+		if i == 0 && class.Suspended {
+			title += " (not checked until the next deploy of " + class.Script + ")"
+		}
+		if t.Kind == signature.Record {
+			fmt.Fprintf(&b, "%s:\n%s", title, tty.Columns(fieldRows(t), "    ", s.conf.Pretty.Columns()))
+		} else {
+			fmt.Fprintf(&b, "%s: %s\n", title, t)
+		}
+	}
+	if more := len(keys) - schemaTypesMax; more > 0 {
+		fmt.Fprintf(&b, "  and %s; ?NAME shows one\n", tty.Count(more, "more type"))
+	}
+	s.writeText(b.String())
+	return nil
+}
+
+// withoutArguments returns the name in the key of a type, which for an instance of a generic one has a suffix.
+func withoutArguments(key string) string {
+	name, _, _ := strings.Cut(key, "<")
+	return name
 }
 
 // typeHelp describes the classes and aliases of a name, which several scripts may declare. It returns "" if there are none.
