@@ -27,7 +27,8 @@ const reloadPeriod = 200 * time.Millisecond
 // reloader redeploys scripts and their modules when their files change. It polls: a project
 // has few files, and polling works with every editor and file system.
 type reloader struct {
-	console *Console
+	console    *Console
+	unattended bool // there is no prompt
 
 	mu    sync.Mutex
 	paths []string // files and directories
@@ -41,7 +42,7 @@ type reloader struct {
 func Redeploy(ctx context.Context, node Node, paths []string) {
 	s := shell.New(shell.Config{Cluster: node, Out: tty.Stdout, Err: tty.Stderr})
 	defer s.Close()
-	r := &reloader{console: NewConsole(s, node, "stdin", nil), paths: paths}
+	r := &reloader{console: NewConsole(s, node, "stdin", nil), unattended: true, paths: paths}
 	r.run(ctx)
 }
 
@@ -110,6 +111,7 @@ func (r *reloader) run(ctx context.Context) {
 			fmt.Fprintf(r.console.err, "not deployed: %s%s\n", shell.ErrorText(err, false), shell.DeployPlace(err))
 			r.adviseMissing()
 			r.adviseRename(ctx, err, scripts)
+			r.adviseStartingOver(ctx, err)
 		}
 		return nil
 	})
@@ -142,6 +144,44 @@ func (r *reloader) adviseRename(ctx context.Context, failed error, scripts []com
 	old := filepath.Join(filepath.Dir(file), m[2])
 	fmt.Fprintf(r.console.err, "to rename %s and keep its objects, deploy the new file together with an empty file of the old name:\n", m[2])
 	fmt.Fprintf(r.console.err, "  touch %s && syncsh deploy -c %s %[1]s %[3]s\n", shellQuote(old), status.Addr, shellQuote(file))
+}
+
+// adviseStartingOver says how to discard the data, if that has made a reload fail.
+func (r *reloader) adviseStartingOver(ctx context.Context, failed error) {
+	if command.ScanRefusal(failed) == nil {
+		return
+	}
+	advice := "restart syncsh dev"
+	if steps := r.dropSteps(ctx, failed); steps != "" {
+		advice = steps
+	}
+	fmt.Fprintln(r.console.err, "to start over without the data, "+advice)
+}
+
+// dropSteps returns the steps that recreate the object whose data has made a reload fail. It returns "" if there are
+// several, or if other objects would have to go with it.
+func (r *reloader) dropSteps(ctx context.Context, failed error) string {
+	d, _ := r.console.node.Describe(ctx) // without it, no object is found
+	blocking := shell.BlockingObjects(failed, &d)
+	if len(blocking) != 1 {
+		return ""
+	}
+	o := blocking[0]
+	dependsOnIt := func(other command.Object) bool {
+		return other.Name != o.Name && (other.Script == o.Script || other.Prototype == o.Name)
+	}
+	if _, watched := r.fileOf(o.Script); !watched || slices.ContainsFunc(d.Objects, dependsOnIt) {
+		return ""
+	}
+	drop := "type '.drop " + o.Name + "'"
+	if r.unattended {
+		status, err := r.console.node.NodeStatus(ctx)
+		if err != nil {
+			return ""
+		}
+		drop = fmt.Sprintf("run 'syncsh drop -c %s %s'", status.Addr, o.Name)
+	}
+	return drop + " and save " + o.Script + " again"
 }
 
 // shellQuote quotes text for a POSIX shell.

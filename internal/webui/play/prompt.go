@@ -260,6 +260,7 @@ func (p *Prompt) Deploy(name, source string) {
 	p.ended.Go(func() {
 		report, err := deploy.Run(p.ctx, p.cluster, []command.Script{{Name: name, Source: source}})
 		if err != nil {
+			shell.AdviseMigrating(p.ctx, err, p.cluster)
 			p.add(LineRefused, shell.ErrorText(err, false)+shell.DeployPlace(err))
 			return
 		}
