@@ -21,6 +21,8 @@ type outcome struct {
 	Changes   []shell.FieldChange `json:"changes,omitempty"`
 	Remaining int                 `json:"remaining,omitempty"`
 	Fails     bool                `json:"fails,omitempty"` // it ended with an error
+
+	failure string // the message of that error
 }
 
 // An unknownOutcome is the error of a command that may have run, or may still run.
@@ -49,5 +51,10 @@ func dryRun(ctx context.Context, c *client.Client, query []byte) (outcome, error
 		return outcome{}, err
 	}
 	p, err := shell.DryRunPreview(r)
-	return outcome{Text: p.Text, Changes: p.Fields, Remaining: p.Remaining, Fails: result.Err() != nil}, err
+	o := outcome{Text: p.Text, Changes: p.Fields, Remaining: p.Remaining}
+	if failed, ok := errors.AsType[*command.Error](result.Err()); ok {
+		o.Fails = true
+		o.failure = failed.Message
+	}
+	return o, err
 }
