@@ -109,7 +109,12 @@ func (c completer) columns(qualifier string) (names []string) {
 		if qualifier != "" && folded(qualifier) != folded(table.name) && folded(qualifier) != folded(alias.text) {
 			continue
 		}
-		for _, object := range c.members(table.schema) {
+		for i, object := range c.members(table.schema) {
+			if i == 0 { // they share their class
+				class, _ := readClass(c.source, object)
+				paths := table.paths()
+				names = append(names, declarationAt(class, paths[len(paths)-1]).columns(nil)...)
+			}
 			if page, err := sample(c.source, tableName{object, table.name}); err == nil {
 				names = append(names, columnsIn(page)...)
 				names = append(names, valueColumn, objectColumn)
