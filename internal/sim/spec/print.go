@@ -58,8 +58,11 @@ func (n Counts) skipped() string {
 	return fmt.Sprintf(", %d skipped", n.Skipped)
 }
 
+// oneLine joins the lines of a message, in which a list may be indented below its heading.
+var oneLine = strings.NewReplacer(":\n  ", ": ", "\n  ", "; ", "\n", "; ")
+
 func (c *Config) failure(t Result) {
-	fmt.Fprintf(c.Out, "FAIL  %s: %s (seed %d): %s\n", t.Place, t.Test, *t.Seed, strings.ReplaceAll(t.Message, "\n", "; "))
+	fmt.Fprintf(c.Out, "FAIL  %s: %s (seed %d): %s\n", t.Place, t.Test, *t.Seed, oneLine.Replace(t.Message))
 	if t.Code != "" {
 		fmt.Fprintf(c.Out, "      | %s\n", t.Code)
 	}
