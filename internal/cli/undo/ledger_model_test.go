@@ -148,6 +148,16 @@ func (m *ledgerModel) at(index uint64) *modelCall {
 	return m.calls[slices.IndexFunc(m.calls, func(c *modelCall) bool { return c.index == index })]
 }
 
+// collect lets a call pay after all. A later call with its key then becomes a retry.
+func (m *ledgerModel) collect(c *modelCall) {
+	for _, later := range m.standing() {
+		if later.index > c.index && later.key == c.key && later.epoch-c.epoch < 2 {
+			later.paid = false
+		}
+	}
+	c.paid = true
+}
+
 // undo takes back a payment, and adds the indexes that the refusals name. If mayRerun is set, it follows the printed
 // --rerun for payments that are the only block.
 func (m *ledgerModel) undo(bad *modelCall, mayRerun bool) {
@@ -179,7 +189,7 @@ func (m *ledgerModel) undo(bad *modelCall, mayRerun bool) {
 		o.Indexes = append(o.Indexes, index)
 	}
 	for _, index := range collected {
-		m.at(index).paid = true
+		m.collect(m.at(index))
 	}
 	var newly []*modelCall
 	for _, index := range o.Indexes {

@@ -283,6 +283,23 @@ func TestPaymentsThatBlock(t *testing.T) {
 			s.mustUndo(s.amending(bad, spent))
 			s.expectBalances(1000, 1000, 1000)
 		}},
+		{"money that was spent by a method that catches the error, unless the printed --rerun names it", func(s *scene) {
+			bad := s.call("ledger:deposit", "ann", 5000, "wrong")
+			s.call("store:try", "ann", "bob", 30, "affordable")
+			spent := s.call("store:try", "ann", "bob", 1200, "spent")
+			s.expectText(s.textOf(s.amending(bad)), fmt.Sprint("1 call spent money that it would not have had\n  ", spent), "the account ann of ledger")
+			s.mustUndo(s.printed(s.amending(bad), "spends"))
+			s.expectBalances(970, 1030, 1000)
+			s.expect("store.tries", "2")
+		}},
+		{"a refund that the replay would decline", func(s *scene) {
+			s.call("ledger:withdraw", "shop", 1000, "payout")
+			bad := s.call("store:buy", "sword", "ann")
+			refund := s.call("store:try", "shop", "ann", 900, "refund")
+			s.expectBlock(s.amending(bad), "spends store:try")
+			s.mustUndo(s.amending(bad, refund))
+			s.expectBalances(1000, 1000, 0)
+		}},
 		{"a refund, with or without --amend", func(s *scene) {
 			bad := s.call("store:buy", "sword", "ann")
 			refund := s.call("ledger:transfer", "shop", "ann", 900, "refund")

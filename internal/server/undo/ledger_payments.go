@@ -16,6 +16,9 @@ import (
 // the key of the undone payment, or a declined payment finds the funds. Or it may keep a refund of a payment that
 // it takes back. The log can't tell whether those were meant, so they block the undo until the operator takes
 // back their calls too, or answers with --rerun.
+//
+// A call that has spent the mistake's money blocks too. Usually it fails in the replay. If it catches that error,
+// the replay would take back a payment whose goods may be gone.
 
 // A Move is what a payment does. A deposit has no From, and a withdrawal no To. The zero value is no payment.
 type Move struct {
@@ -50,7 +53,7 @@ func (o origin) undoneBy(u command.Undo) bool {
 type paymentList struct {
 	payments []Payment
 	refunds  map[Move]bool // the moves that would make up for those that were really made
-	// doubts has the findings for payments that may move money twice.
+	// doubts has the findings for the payments that block.
 	doubts []*Finding
 	// reversed has the real payments that reverse has refunded, since the ledger forgets that with their keys.
 	reversed map[paymentID]bool
@@ -109,6 +112,9 @@ func (r *Replay) comparePayments(s *step, ledger string) {
 		r.judgePayment(s, ledger, was[key], is[key])
 		r.notePayment(s, ledger, key, was[key], is[key])
 	}
+	if account := r.spender(s, ledger, real, was, is); account != "" {
+		r.doubtPayment(Spends, s, field(ledger, "accounts", lua.LString(account)))
+	}
 	for _, key := range real {
 		if original := valueAt(r.real, entryField(ledger, key, "reverses")); original != lua.LNil {
 			r.paymentsIn(ledger).reversed[r.realID(ledger, original)] = true
@@ -154,24 +160,63 @@ func (r *Replay) notePayment(s *step, ledger string, key lua.LValue, was, is Mov
 	})
 }
 
+// judgesPayments reports whether a step is a later one that may move money, and on which the operator has not decided.
+func (r *Replay) judgesPayments(s *step, ledger string) bool {
+	return s.ideal != nil && !s.meant && !s.asked && !r.keepsObject(ledger)
+}
+
+// spender returns an account from which a step has made a payment that the replay lacks, with money that it
+// had only because of the mistake. It returns "" if there is none, or if the whole step fails in the replay.
+func (r *Replay) spender(s *step, ledger string, keys []lua.LValue, was, is map[lua.LValue]Move) string {
+	if !r.judgesPayments(s, ledger) || !command.Succeeded(s.ideal.Result) || maps.Equal(was, is) {
+		return ""
+	}
+	realNet, idealNet := netEffects(was), netEffects(is)
+	for _, key := range keys {
+		move := was[key]
+		if move.From == "" || moveOf(r.ideal, ledger, key) != (Move{}) { // it has paid, or an earlier call has
+			continue
+		}
+		balance := field(ledger, "accounts", lua.LString(move.From))
+		real, _ := valueAt(r.real, balance).(lua.LNumber)
+		ideal, _ := valueAt(r.ideal, balance).(lua.LNumber)
+		hadMore := int64(real)-realNet[move.From] > int64(ideal)-idealNet[move.From]
+		if hadMore && int64(ideal) < move.Amount {
+			return move.From
+		}
+	}
+	return ""
+}
+
+// netEffects returns what some moves add to each account.
+func netEffects(moves map[lua.LValue]Move) map[string]int64 {
+	net := map[string]int64{}
+	for _, move := range moves {
+		net[move.From] -= move.Amount
+		net[move.To] += move.Amount
+	}
+	return net
+}
+
 // judgePayment judges what a later step has paid under one key, really and in the replay.
 func (r *Replay) judgePayment(s *step, ledger string, was, is Move) {
-	if s.ideal == nil || s.meant || s.asked || r.keepsObject(ledger) {
+	if !r.judgesPayments(s, ledger) {
 		return
 	}
 	fixing := len(r.corrected) > 0 // the operator has asked for what the corrected script pays
 	switch {
 	case was == Move{} && is != Move{} && !fixing:
-		r.doubtPayment(Pays, s, ledger)
+		r.doubtPayment(Pays, s, path{lua.LString(ledger)})
 	case was == is && was != Move{} && r.paymentsIn(ledger).refunds[was]:
-		r.doubtPayment(Refunds, s, ledger)
+		r.doubtPayment(Refunds, s, path{lua.LString(ledger)})
 	case was != is && s.isMigration() && r.amends(ledger): // runAndJudge asks for consent to the other steps
 		r.add(newFinding(OtherPayment, r.methodOf(s), ledger, s.example()))
 	}
 }
 
-// doubtPayment blocks a step that may move money twice, unless --rerun has answered for it.
-func (r *Replay) doubtPayment(kind Kind, s *step, ledger string) {
+// doubtPayment blocks a step for its payment, unless --rerun has answered for it. at is the ledger, or an account.
+func (r *Replay) doubtPayment(kind Kind, s *step, at path) {
+	ledger := at[0].String()
 	method := r.methodOf(s)
 	switch {
 	case hasIndex(r.mistake.name.RerunIndexes, s.real.Index):
@@ -179,13 +224,16 @@ func (r *Replay) doubtPayment(kind Kind, s *step, ledger string) {
 	case slices.Contains(r.mistake.name.Rerun, method):
 	default:
 		f := newFinding(kind, method, ledger, s.example())
+		if len(at) > 1 {
+			f.Path = encodePath(at)
+		}
 		f.Migration = s.isMigration()
 		list := r.paymentsIn(ledger)
 		list.doubts = merged(list.doubts, f)
 	}
 }
 
-// paymentBlocks returns the findings for payments that may move money twice. They don't depend on --amend, so an
+// paymentBlocks returns the findings for the payments that block. They don't depend on --amend, so an
 // operator sees a refund before choosing a way out. And a retry that pays in place of the mistake leaves the ledger
 // the same once the key has expired.
 func (r *Replay) paymentBlocks() (blocks []*Finding) {
