@@ -17,8 +17,8 @@ import (
 // A Job is one that an undone call has added, changed or removed.
 type Job struct {
 	ID    int64
-	State string // after the call: ready, delayed, reserved, dead or removed
-	Value command.Seen
+	State string          // after the call: ready, delayed, reserved, dead or removed
+	Value command.Changed // without an old value, like those of a Sample
 }
 
 // jobStates has the state of the jobs in each field of a queue.
@@ -66,6 +66,7 @@ func jobPaths(in *luafsm.Tracer, written []path, queue string) map[int64]path {
 	return found
 }
 
-func jobValue(in *luafsm.Tracer, job path) command.Seen {
-	return seen(valueAt(in, append(slices.Clip(job), lua.LString("value"))), state.Limits{Bytes: sampleValueBytesMax})
+func jobValue(in *luafsm.Tracer, job path) command.Changed {
+	p := append(slices.Clip(job), lua.LString("value"))
+	return command.Changed{Path: encodePath(p), New: seen(valueAt(in, p), state.Limits{Bytes: sampleValueBytesMax})}
 }
