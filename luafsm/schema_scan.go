@@ -137,7 +137,7 @@ func (m *Machine) runScans(in state.Inspector) error {
 	if exhausted != nil {
 		text += "\n  and perhaps more, since the check has reached the instruction limit; " + m.scanLimitAdvice(in)
 	}
-	return &mismatchError{text: text + "\n" + c.reason.repairAdvice(), listed: report.Listed}
+	return &mismatchError{text: text + "\n" + c.repairAdvice(report.Groups[0].Object), listed: report.Listed}
 }
 
 // scanLimitAdvice names a budget that is enough for the open deploy. Everything before its scans has fit the present one.
@@ -162,12 +162,15 @@ func roundUp(n int64) int64 {
 	return (n + unit - 1) / unit * unit
 }
 
-func (r scanReason) repairAdvice() string {
-	switch r {
-	case scanForLoad:
+// repairAdvice says how to continue after the scan of an object has found mismatches.
+func (c *schemaCheck) repairAdvice(object string) string {
+	switch {
+	case c.reason == scanForLoad:
 		return "deploy a class that allows these values, load again, and then repair them"
-	case scanForLastStep:
+	case c.reason == scanForLastStep:
 		return "convert these values in migrate, or loosen the class"
+	case c.scanOf(object).free: // the deploy has run a halted last step
+		return "the halted migration repeats only its last step; convert these values in that step, or loosen the class"
 	}
 	return "convert these values in migrate, repair them with 'syncsh exec', or loosen the class; 'syncsh deploy --dry-run --json' lists them"
 }
