@@ -2,8 +2,10 @@ package node
 
 import (
 	"net/netip"
+	"slices"
 
 	"github.com/syncsh/syncsh/internal/gossipport"
+	"github.com/syncsh/syncsh/internal/socket"
 )
 
 // This file chooses the address that a node advertises. status_address.go reports a bad choice.
@@ -72,7 +74,9 @@ func (n *Node) keepAddr() {
 	if !ok || !n.guessesAddr() || proven.Addr() == guess.Addr() {
 		return
 	}
-	if present, _ := gossipport.OnHost(n.cfg.Network, proven); !present {
+	// Unlike this list, the routes still have the address of an interface that is down.
+	addrs, _ := n.cfg.Network.HostAddrs() // they have just been listed for the guess
+	if !slices.ContainsFunc(addrs, func(a socket.HostAddr) bool { return a.IP == proven.Addr() }) {
 		return
 	}
 	kept := netip.AddrPortFrom(proven.Addr(), guess.Port())

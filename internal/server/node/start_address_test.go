@@ -4,13 +4,16 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/syncsh/syncsh/internal/secure"
+	"github.com/syncsh/syncsh/internal/socket"
 	"github.com/syncsh/syncsh/internal/test/memnet"
 	"github.com/syncsh/syncsh/internal/wire"
 	"github.com/syncsh/syncsh/raft"
@@ -293,4 +296,27 @@ func TestOwnKeyKeepsClustersApart(t *testing.T) {
 			}
 		})
 	}
+}
+
+// downHost is a host whose interface with one address is down. Linux still routes that address to the host itself.
+type downHost struct {
+	*memnet.Host
+	down netip.Addr
+}
+
+func (h downHost) HostAddrs() ([]socket.HostAddr, error) {
+	addrs, err := h.Host.HostAddrs()
+	return slices.DeleteFunc(addrs, func(a socket.HostAddr) bool { return a.IP == h.down }), err
+}
+
+func TestAddressOfDownInterfaceIsNotKept(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		sites := threeSites(t, "10.0.0")
+		runSites(sites...)
+		n3 := sites[2]
+		n3.host.AddAddr("203.0.113.3")
+		n3.conf.Network = downHost{n3.host, netip.MustParseAddr("10.0.0.3")}
+		runSites(n3)
+		sites[0].expectMembers("10.0.0.1:7400", "10.0.0.2:7400", "203.0.113.3:7400")
+	})
 }
