@@ -80,7 +80,9 @@ func (w *addrWatcher) check() string {
 		return fmt.Sprintf("this host no longer has the address %s that the node advertises; restore it, or restart the node with another in %s",
 			w.endpoint.Addr(), w.options())
 	}
-	if w.proven || w.incoming.hasAccepted() {
+	// A connection at another address may come through a proxy. But it may also have been made to the
+	// node's former address, so it counts only while the node keeps up with a leader.
+	if w.incoming.hasAcceptedAt(w.endpoint.Addr()) || (w.incoming.hasAccepted() && !w.Lags()) {
 		return ""
 	}
 	ctx, cancel := context.WithTimeout(w.ctx, addrCheckInterval) // a silent resolver must not end the checks
@@ -103,6 +105,9 @@ func (w *addrWatcher) check() string {
 
 // peers returns the addresses of the nodes that should be connecting to this one.
 func (w *addrWatcher) peers() (addrs []string) {
+	if w.proven { // the log may have come through the former address, but a peer that is down is no reason to think so
+		return w.linkedPeers()
+	}
 	select {
 	case <-w.ready: // it is a sole voter, which misses only the nodes that try to join it
 	default:
@@ -117,6 +122,18 @@ func (w *addrWatcher) peers() (addrs []string) {
 			addrs = append(addrs, m.Meta.Addr)
 		}
 	}
+	slices.Sort(addrs)
+	return addrs
+}
+
+// linkedPeers returns the addresses of the members to which this node has a connection.
+func (w *addrWatcher) linkedPeers() (addrs []string) {
+	for _, link := range w.links.Range {
+		if p := link.(*peer); p.control.isOpen() {
+			addrs = append(addrs, w.book.addr(p.id))
+		}
+	}
+	slices.Sort(addrs)
 	return addrs
 }
 

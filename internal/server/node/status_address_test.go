@@ -1,8 +1,12 @@
 package node
 
 import (
+	"context"
+	"net"
+	"net/netip"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -170,4 +174,47 @@ func TestWaitingNodeHasNoDoubt(t *testing.T) {
 		local.launch()
 		local.expectNoDoubt()
 	})
+}
+
+// A member restarts with an address that nobody can reach, but its peers first connect at the former one.
+// Neither those connections nor the log that they deliver show that the new address works.
+func TestFormerAddressProvesNothing(t *testing.T) {
+	const doubt = "the node advertises 198.51.100.1, but reaches 10.0.0.1:7400 from 10.0.0.3; " +
+		"if the other nodes are on that network, set --advertise to 10.0.0.3:7400"
+	memnet.Test(t, func(t *testing.T) {
+		network := memnet.Of(t)
+		sites := threeSites(t, "10.0.0")
+		runSites(sites...)
+		n1, n3 := sites[0], sites[2]
+		n3.host.AddHiddenAddr("198.51.100.1")
+		n3.conf.Advertise = "198.51.100.1:7400"
+		n3.conf.Network = lateHost{n3.host, time.Now().Add(3 * time.Second)}
+		n3.conf.Join = nil
+		runSites(n3)
+		n3.expectNoDoubt() // the cluster is healthy so far
+
+		network.Reset(n3.host.Touches)
+		n3.expectDoubt(doubt)
+
+		n3.conf.Advertise = ""
+		n3.launch()
+		n3.expectDoubt(doubt)
+
+		n3.conf.Advertise = "10.0.0.3:7400"
+		runSites(n3)
+		n1.expectMembers("10.0.0.1:7400", "10.0.0.2:7400", "10.0.0.3:7400")
+	})
+}
+
+// lateHost is a host that opens no connection before a given time.
+type lateHost struct {
+	*memnet.Host
+	from time.Time
+}
+
+func (h lateHost) Dial(ctx context.Context, endpoints []netip.AddrPort) (net.Conn, error) {
+	if time.Now().Before(h.from) {
+		return nil, syscall.ENETUNREACH
+	}
+	return h.Host.Dial(ctx, endpoints)
 }
