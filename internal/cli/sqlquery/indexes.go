@@ -9,7 +9,7 @@ package sqlquery
 // Indexes change the order of the rows, so a query with a LIMIT but no ORDER BY doesn't get them in this way. Its early
 // pages would be cut from one order, and its later, slower pages from another.
 //
-// The table on the right of a right or full join is indexed at once, because SQLite would always scan it for each row.
+// A query with a right or full join gets its indexes at once, because SQLite would always scan the right table for each row.
 
 import (
 	"context"
@@ -78,11 +78,13 @@ func (d *database) answerWithIndexes(conditions []condition, columns []string, o
 		return err
 	}
 	compared, joined := equalities(conditions)
-	if err := d.indexRightOperands(plan, joined); err != nil {
+	if err := d.materializeRightOperands(plan, joined); err != nil {
 		return err
 	}
 	if slices.ContainsFunc(plan, planStep.isCorrelated) { // SQLite makes no index for such a subquery
 		err = d.createIndexes(d.mentionedColumns())
+	} else if slices.ContainsFunc(d.tables, func(t *table) bool { return t.materialized }) {
+		err = d.indexForJoins(compared)
 	} else if steps := d.stepsPerValue(plan, joined); steps > 0 && !d.tokens.hasUnorderedLimit() {
 		p := &probation{out: out}
 		for _, o := range compared {
@@ -99,27 +101,19 @@ func (d *database) answerWithIndexes(conditions []condition, columns []string, o
 	return d.answer(columns, out)
 }
 
-// indexRightOperands indexes the joined columns of each large table on the right of a right or full join. SQLite would
+// materializeRightOperands prepares each large table on the right of a right or full join for indexes. SQLite would
 // copy its view instead of reading through it, which leaves the indexes of the stored table unused.
-func (d *database) indexRightOperands(plan []planStep, joined []origin) error {
-	var columns []origin
+func (d *database) materializeRightOperands(plan []planStep, joined []origin) error {
 	for _, o := range joined {
 		isOperand := func(s planStep) bool { return folded(s.text) == folded("RIGHT-JOIN "+o.table.name) }
-		if o.table.size <= smallRows || !slices.ContainsFunc(plan, isOperand) {
-			continue
-		}
-		columns = append(columns, o)
-		if o.table.materialized {
+		if o.table.materialized || o.table.size <= smallRows || !slices.ContainsFunc(plan, isOperand) {
 			continue
 		}
 		if err := d.materialize(o.table); err != nil {
 			return err
 		}
 	}
-	if columns == nil {
-		return nil
-	}
-	return d.indexForJoins(columns)
+	return nil
 }
 
 // hasUnorderedLimit reports whether a statement or one of its subqueries has a LIMIT without an ORDER BY.
@@ -195,9 +189,28 @@ func (d *database) createIndexes(columns []origin) error {
 	var script strings.Builder
 	for _, o := range columns {
 		index := tableName{o.table.schema, o.column + " of " + o.table.name}
-		fmt.Fprintf(&script, "create index if not exists %s on %s;", index, o.indexed())
+		fmt.Fprintf(&script, "create index %s on %s;", index, o.indexed())
 	}
-	return d.conn.Exec(script.String() + "analyze")
+	script.WriteString("analyze;")
+	for _, t := range d.tables {
+		if t.materialized {
+			script.WriteString(t.countUnmatched())
+		}
+	}
+	return d.conn.Exec(script.String())
+}
+
+// countUnmatched returns a script that corrects the statistics of a table on the right of a right or full join. SQLite
+// expects only the rows that match, and if those are few it makes no index for the next table. But all the others follow.
+// Scaling both the table and its lookups by its size makes SQLite expect them, and still choose the same index.
+// The samples in sqlite_stat4 must go, or a lookup of a constant would keep its true size and seem the best.
+func (t *table) countUnmatched() string {
+	const script = `update %s.sqlite_stat1
+		set stat = format('%%d %%d', %d * cast(stat as integer), %[2]d * substr(stat, instr(stat, ' ') + 1))
+		where tbl = '%s';
+		delete from %[1]s.sqlite_stat4 where tbl = '%[3]s';
+		analyze %[1]s.sqlite_schema;`
+	return fmt.Sprintf(script, quoted(t.schema), t.size, strings.ReplaceAll(t.name, "'", "''"))
 }
 
 // indexed returns the table and the column that the query reads for o, as CREATE INDEX writes them.

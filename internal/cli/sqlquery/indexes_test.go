@@ -91,3 +91,24 @@ end`)
 		f.checkSteps(text, want, stepsMax)
 	}
 }
+
+// Few rows match, but the unmatched ones are joined too. So whatever follows needs an index.
+func TestJoinAfterRightJoinStaysLinear(t *testing.T) {
+	const stepsMax = 2_000_000 // less than one for each pair of rows
+	f := newFixture(t, "a", `self.staff, self.users, self.orders = {{user = 1}, {user = 2}}, {}, {}
+for i = 1, 1500 do
+  self.users[i] = {id = i, kind = i % 2}
+  self.orders[i] = {user = i, seller = i - 1 + i % 2}
+end`)
+	const totals = "(select user, count(*) n from a.orders group by user)"
+	for _, from := range []string{
+		"a.staff s right join a.users u on u.id = s.user join a.orders o on o.user = u.id",
+		"a.staff s full join a.users u on u.id = s.user left join a.orders o on o.user = u.id",
+		"a.staff s full join a.users u on u.id = s.user join a.orders o on o.user = u.id join a.users b on b.id = o.seller and b.kind = 1",
+		"(select 1 user) s right join a.users u on u.id = s.user join " + totals + " o on o.user = u.id",
+		"(select 1 user) s right join a.users u on u.id = s.user join " + totals + " o on o.user = u.id" +
+			" where exists (select 1 from a.orders p where p.user = u.id)",
+	} {
+		f.checkSteps("select count(o.user) from "+from, "1500", stepsMax)
+	}
+}
