@@ -1,11 +1,13 @@
 package deploy
 
 import (
+	"context"
 	"errors"
 	"maps"
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/syncsh/syncsh/internal/api"
 	"github.com/syncsh/syncsh/internal/command"
@@ -43,6 +45,22 @@ func (p Project) BuiltInPrototypes() (needed []command.Script) {
 // SelfContained returns the scripts for a new cluster: the project's, and its BuiltInPrototypes.
 func (p Project) SelfContained() []command.Script {
 	return slices.Concat(p.Scripts, p.BuiltInPrototypes())
+}
+
+// Lacking returns those of some built-in scripts whose objects a cluster would lack after a deploy of the project.
+// Names may be computed, so it runs the scripts' top level.
+func (p Project) Lacking(ctx context.Context, c Describer, builtIn []command.Script) ([]command.Script, error) {
+	d, err := c.Describe(ctx)
+	if err != nil {
+		return nil, err
+	}
+	given, err := withLibraryModules(ctx, described{&d}, p.Scripts)
+	if err != nil {
+		return nil, err
+	}
+	declared, _ := declaredBy(overlay(d.Scripts, given)) // the deploy reports the error
+	isDeclared := func(s command.Script) bool { return declared[strings.TrimSuffix(s.Name, ".lua")] != nil }
+	return slices.DeleteFunc(command.Lacking(&d, builtIn), isDeclared), nil
 }
 
 // hasOwn reports whether a script beside the project's files defines an object. The built-in one is

@@ -27,3 +27,30 @@ end)`,
 		t.Error(text)
 	}
 }
+
+// An object whose name is computed, as by a module, is the deploy's own. The built-in one would clash with it.
+func TestDeployKeepsObjectsWithComputedNames(t *testing.T) {
+	dir := writeProject(t, map[string]string{
+		"shop.lua":      `local S = object "shop" function S.replicated:order() return 0 end`,
+		"next/shop.lua": `local S = object "shop" function S.replicated:order() return counter:inc() end`,
+		"next/lib/tally.lua": `local tables = require("lib.tables")
+return function(name)
+  local T = object(name)
+  function T.replicated:inc() return 42 + tables.size({}) end
+end`,
+		"next/made.lua":      `require("lib.tally")("counter")`,
+		"next/prototype.lua": `local T = object "tally" function T.replicated:inc() return 42 end`,
+		"next/listed.lua":    `for _, name in ipairs{"counter", "visits"} do object(name, "tally") end`,
+		"shop_spec.lua": `test("made", function(t)
+  t:deploy("next/made.lua", "next/shop.lua")
+  t:equal(shop:order(), 42)
+end)
+test("listed", function(t)
+  t:deploy("next/prototype.lua", "next/listed.lua", "next/shop.lua")
+  t:equal(shop:order(), 42)
+end)`,
+	})
+	if r, text := defaultConfig(0).run(t, load(t, dir)); !r.Tests[0].Passed || !r.Tests[1].Passed {
+		t.Error(text)
+	}
+}
