@@ -2,7 +2,9 @@ package undo
 
 import (
 	"fmt"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/command"
@@ -32,6 +34,22 @@ func TestUndoWithSchemas(t *testing.T) {
 			s.mustUndo(s.options(wipe))
 			s.expect("till.rows.a.price", "0.5")
 			s.expect("till.rows.b == nil", "true")
+		}},
+		{"a stepwise migration that its schema has halted is crossed", func(s *scene) {
+			migrating := func(price string) string {
+				return strings.Replace(typedTill(price), "{schema", "{version = 2, stepwise = true, schema", 1) + `
+function Till:migrate(from, step) if (step or 0) < 3 then return (step or 0) + 1 end end`
+			}
+			s.deploy("till.lua", typedTill("number"))
+			s.call("till:put", "a", 0.5)
+			bad := s.call("bank:add", "ann", 5)
+			s.deploy("till.lua", migrating("integer"))
+			time.Sleep(time.Second)
+			s.failingCall("till:put", "b", 1)
+			s.deploy("till.lua", migrating("number"))
+			s.call("till:put", "b", 1)
+			s.mustUndo(s.options(bad))
+			s.expect("{bank.cents.ann, till.rows.a.price, till.rows.b.price}", "[1000,0.5,1]")
 		}},
 		{"calls during a suspension are not checked in the replay either", func(s *scene) {
 			s.deploy("till.lua", typedTill("number"))
