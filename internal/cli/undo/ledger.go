@@ -13,6 +13,9 @@ import (
 // linesMax is the highest number of payments, or of accounts, that get a line each.
 const linesMax = 5
 
+// reverseRefundToo follows each advice to reverse a payment, which could otherwise return the money twice.
+const reverseRefundToo = "if you have refunded it under another key, reverse that refund too"
+
 // A Ledger describes what the mistake did to a built-in ledger.
 type Ledger struct {
 	Object   string    `json:"object"`
@@ -142,6 +145,7 @@ func (u *run) showLedger(name string) {
 	if freed := l.paymentsThat(Payment.canBeRetried); len(freed) > 0 {
 		u.printf("  warning: --amend frees %s, so a late retry of an undone payment pays again", tty.Count(len(freed), "key"))
 		u.printf("    if one may come, call %s instead, and undo the rest with --keep %s", u.reverseCall(name), name)
+		u.printf("    (%s)", reverseRefundToo)
 	}
 }
 
@@ -159,7 +163,7 @@ func (u *run) showKeptLedger(name string) {
 	if kept := l.paymentsThat(Payment.canBeRetried); len(kept) > 0 {
 		u.printf("  warning: --keep leaves the key of %s, so a call that repeats it succeeds without paying, even after a refund", tty.Count(len(kept), "undone payment"))
 		showFirst(u, kept)
-		u.printf("    %s refunds the payment, and makes such a call fail; if you have refunded it under another key, reverse that refund too", u.reverseCall(name))
+		u.printf("    %s refunds the payment, and makes such a call fail; %s", u.reverseCall(name), reverseRefundToo)
 	}
 }
 

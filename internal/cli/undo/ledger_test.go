@@ -27,6 +27,7 @@ function Store.replicated:try(from, to, amount, key)
 end
 function Store.replicated:try_soon(...) after(1, "try", ...) end
 function Store.replicated:charge(key) if self.fee > 0 then ledger:withdraw("ann", self.fee, key) end end
+function Store.replicated:pay_out(key) ledger:withdraw("shop", ledger:balance("shop"), key) end
 function Store.replicated:sell(first, last) for i = first, last do ledger:transfer("bob", "shop", 1, "s" .. i) end end
 `
 
@@ -292,6 +293,20 @@ func TestPaymentsThatBlock(t *testing.T) {
 			s.expectBalances(970, 1030, 1000)
 			s.expect("store.tries", "2")
 		}},
+		{"a payout of the whole balance, unless the printed --rerun names it", func(s *scene) {
+			bad := s.call("store:buy", "sword", "ann")
+			payout := s.call("store:pay_out", "friday")
+			s.expectText(s.textOf(s.amending(bad)), fmt.Sprint("1 call spent money that it would not have had\n  ", payout), "the account shop of ledger")
+			s.mustUndo(s.printed(s.amending(bad), "spends"))
+			s.expectBalances(1000, 1000, 0)
+		}},
+		{"no payment that the mistake has only raised", func(s *scene) {
+			s.exec("store.fee = 600")
+			bad := s.exec(`store.fee = 1000 ledger:deposit("ann", 1, "gift")`)
+			s.call("store:charge", "march")
+			s.mustUndo(s.amending(bad))
+			s.expectBalances(400, 1000, 1000)
+		}},
 		{"a refund that the replay would decline", func(s *scene) {
 			s.call("ledger:withdraw", "shop", 1000, "payout")
 			bad := s.call("store:buy", "sword", "ann")
@@ -325,6 +340,15 @@ func TestPaymentsThatBlock(t *testing.T) {
 			s.expectBlock(s.amending(bad), "refunds ledger:deposit")
 			s.mustUndo(s.amending(bad, refund))
 			s.expectBalances(1000, 1000, 1000)
+		}},
+		{"the refund of what the mistake has added to a payment", func(s *scene) {
+			s.exec("store.fee = 3")
+			bad := s.exec("store.fee = 30")
+			s.call("store:charge", "march")
+			refund := s.call("ledger:deposit", "ann", 27, "refund")
+			s.expectBlock(s.amending(bad), "refunds ledger:deposit")
+			s.mustUndo(s.amending(bad, refund))
+			s.expectBalances(997, 1000, 1000)
 		}},
 		{"a retry that has found the mistake's key", func(s *scene) {
 			s.exec("ledger:configure({statements = false})")
@@ -427,6 +451,26 @@ func TestKeysOfUndonePayments(t *testing.T) {
 			s.exec(`ledger:reverse("sale/sword") ledger:reverse("refund")`)
 			s.failingCall("store:buy", "sword", "ann")
 			s.expectBalances(1000, 1000, 1000)
+		}},
+		{"are not advised to be reversed without their refunds", func(s *scene) {
+			bad := s.call("store:buy", "sword", "ann")
+			s.call("ledger:transfer", "shop", "ann", 900, "refund")
+			s.expectText(s.textOf(s.accepting(bad)), "ledger:reverse(key) instead", "reverse that refund too")
+			s.exec(`ledger:reverse("sale/sword") ledger:reverse("refund")`)
+			s.mustUndo(s.keeping(bad))
+			s.expectBalances(1000, 1000, 1000)
+		}},
+		{"get no advice from --keep once --amend has taken them back", func(s *scene) {
+			older := s.exec(`ledger:deposit("bob", 5, "older") bank:add("ann", 5)`)
+			bad := s.call("store:buy", "sword", "ann")
+			repair := s.mustUndo(s.amending(bad)).Index
+			s.expectText(s.textOf(s.keeping(bad)), "don't refund it again", "!to correct", "!transfer back")
+			both := s.keeping(older, bad)
+			both.DryRun = true
+			s.expectText(s.textOf(both), `key "older"`, `!key "sale/sword"`)
+
+			s.mustUndo(s.amending(repair))
+			s.expectText(s.textOf(s.keeping(bad, repair)), keptKey, `key "sale/sword"`, "!to correct")
 		}},
 		{"are named if only a later call has paid", func(s *scene) {
 			bad := s.exec("store.fee = 30")

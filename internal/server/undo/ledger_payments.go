@@ -18,7 +18,7 @@ import (
 // back their calls too, or answers with --rerun.
 //
 // A call that has spent the mistake's money blocks too. Usually it fails in the replay. If it catches that error,
-// the replay would take back a payment whose goods may be gone.
+// or pays out whatever the account has, the replay would take back money whose goods may be gone.
 
 // A Move is what a payment does. A deposit has no From, and a withdrawal no To. The zero value is no payment.
 type Move struct {
@@ -57,6 +57,8 @@ type paymentList struct {
 	doubts []*Finding
 	// reversed has the real payments that reverse has refunded, since the ledger forgets that with their keys.
 	reversed map[paymentID]bool
+	// amended has the payments that an earlier undo has taken back or changed, by key.
+	amended map[string]Payment
 }
 
 // A paymentID tells a payment from a later one with its key.
@@ -71,25 +73,38 @@ func (r *Replay) realID(ledger string, key lua.LValue) paymentID {
 
 func (l *paymentList) add(p Payment) {
 	l.payments = append(l.payments, p)
-	if was := p.Was; was != (Move{}) {
-		l.refunds[Move{Amount: was.Amount, From: was.To, To: was.From}] = true
-		l.refunds[Move{Amount: was.Amount, To: was.From}] = true
+	if p.Was == (Move{}) {
+		return
+	}
+	l.addRefunds(p.Was, p.Was.Amount)
+	if p.Is.From == p.Was.From && p.Is.Amount < p.Was.Amount { // an overcharge is refunded with the difference
+		l.addRefunds(p.Was, p.Was.Amount-p.Is.Amount)
 	}
 }
 
-// remove drops the payments that are gone, along with their refunds.
-func (l *paymentList) remove(gone func(Payment) bool) {
-	remaining := slices.DeleteFunc(l.payments, gone)
+// addRefunds records the moves that return an amount of a payment to its payer.
+func (l *paymentList) addRefunds(paid Move, amount int64) {
+	l.refunds[Move{Amount: amount, From: paid.To, To: paid.From}] = true
+	l.refunds[Move{Amount: amount, To: paid.From}] = true
+}
+
+// remove drops the payments that an undo has amended, along with their refunds.
+func (l *paymentList) remove(isAmended func(Payment) bool) {
+	all := l.payments
 	l.payments = nil
 	clear(l.refunds)
-	for _, p := range remaining {
-		l.add(p)
+	for _, p := range all {
+		if isAmended(p) {
+			l.amended[p.Key] = p
+		} else {
+			l.add(p)
+		}
 	}
 }
 
 func (r *Replay) paymentsIn(ledger string) *paymentList {
 	if r.payments[ledger] == nil {
-		r.payments[ledger] = &paymentList{refunds: map[Move]bool{}, reversed: map[paymentID]bool{}}
+		r.payments[ledger] = &paymentList{refunds: map[Move]bool{}, reversed: map[paymentID]bool{}, amended: map[string]Payment{}}
 	}
 	return r.payments[ledger]
 }
@@ -136,11 +151,27 @@ func (r *Replay) compareAmended(s *step, ledger string, earlier command.Undo) {
 			rewritten[p[2].String()] = true
 		}
 	}
-	r.paymentsIn(ledger).remove(func(p Payment) bool { return rewritten[p.Key] || p.origin.undoneBy(earlier) })
+	list := r.paymentsIn(ledger)
+	list.remove(func(p Payment) bool { return rewritten[p.Key] || p.origin.undoneBy(earlier) })
 	for _, key := range keys {
-		delete(r.paymentsIn(ledger).reversed, r.realID(ledger, key))
-		r.notePayment(s, ledger, key, moveOf(r.real, ledger, key), moveOf(r.ideal, ledger, key))
+		delete(list.reversed, r.realID(ledger, key))
+		r.notePayment(s, ledger, key, moveOf(r.real, ledger, key), r.moveWithoutMistake(s, ledger, key))
 	}
+}
+
+// moveWithoutMistake returns what should be paid under a key that the repair of an earlier undo has rewritten.
+// A kept ledger can't tell that on the ideal machine, where it is a copy of the real one from before that repair.
+func (r *Replay) moveWithoutMistake(repair *step, ledger string, key lua.LValue) Move {
+	if !r.keepsObject(ledger) {
+		return moveOf(r.ideal, ledger, key)
+	}
+	if p, known := r.paymentsIn(ledger).amended[key.String()]; known {
+		return p.Is
+	}
+	if r.undoes(repair.real.Index) {
+		return moveOf(r.ideal, ledger, key)
+	}
+	return moveOf(r.real, ledger, key)
 }
 
 // notePayment records a payment, unless it is the same on both machines.
@@ -165,8 +196,8 @@ func (r *Replay) judgesPayments(s *step, ledger string) bool {
 	return s.ideal != nil && !s.meant && !s.asked && !r.keepsObject(ledger)
 }
 
-// spender returns an account from which a step has made a payment that the replay lacks, with money that it
-// had only because of the mistake. It returns "" if there is none, or if the whole step fails in the replay.
+// spender returns an account from which a step has made a payment that the replay lacks or lowers, with money that
+// it had only because of the mistake. It returns "" if there is none, or if the whole step fails in the replay.
 func (r *Replay) spender(s *step, ledger string, keys []lua.LValue, was, is map[lua.LValue]Move) string {
 	if !r.judgesPayments(s, ledger) || !command.Succeeded(s.ideal.Result) || maps.Equal(was, is) {
 		return ""
@@ -174,14 +205,17 @@ func (r *Replay) spender(s *step, ledger string, keys []lua.LValue, was, is map[
 	realNet, idealNet := netEffects(was), netEffects(is)
 	for _, key := range keys {
 		move := was[key]
-		if move.From == "" || moveOf(r.ideal, ledger, key) != (Move{}) { // it has paid, or an earlier call has
+		instead := is[key]
+		lowered := instead.From == move.From && instead.Amount < move.Amount
+		lacking := moveOf(r.ideal, ledger, key) == Move{} // not even an earlier call has made it
+		if move.From == "" || !(lowered || lacking) {
 			continue
 		}
 		balance := field(ledger, "accounts", lua.LString(move.From))
 		real, _ := valueAt(r.real, balance).(lua.LNumber)
 		ideal, _ := valueAt(r.ideal, balance).(lua.LNumber)
 		hadMore := int64(real)-realNet[move.From] > int64(ideal)-idealNet[move.From]
-		if hadMore && int64(ideal) < move.Amount {
+		if hadMore && int64(ideal)+instead.Amount < move.Amount {
 			return move.From
 		}
 	}

@@ -86,10 +86,11 @@ func (r *Replay) keyState(ledger string, p Payment) KeyState {
 	return KeyGone
 }
 
-// Reversed reports whether an object is a ledger whose reverse has taken back all that the mistake has paid.
+// Reversed reports whether an object is a ledger in which reverse, or an earlier undo, has taken back all that the
+// mistake has paid.
 func (r *Replay) Reversed(object string) bool {
 	list := r.payments[object]
-	if list == nil || len(list.payments) == 0 {
+	if list == nil || len(list.payments)+len(list.amended) == 0 {
 		return false
 	}
 	return !slices.ContainsFunc(list.payments, func(p Payment) bool {
