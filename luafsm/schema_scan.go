@@ -172,5 +172,5 @@ func (c *schemaCheck) repairAdvice(object string) string {
 	case c.scanOf(object).free: // the deploy has run a halted last step
 		return "the halted migration repeats only its last step; convert these values in that step, or loosen the class"
 	}
-	return "convert these values in migrate, repair them with 'syncsh exec', or loosen the class; 'syncsh deploy --dry-run --json' lists them"
+	return command.MismatchAdvice
 }

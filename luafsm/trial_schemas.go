@@ -84,14 +84,34 @@ func (m *Machine) unfitInits(before Outline) (lines []string) {
 // tryAgainstSchemas runs a command and rolls it back. It returns the error with which a schema has refused it, or "" if
 // it has succeeded or failed in another way.
 func (m *Machine) tryAgainstSchemas(cmd []byte) (mismatch string) {
-	defer func() { m.store.Verify = m.verify }()
+	defer m.observeMismatches(func(wrong *mismatchError) { mismatch = wrong.text })()
+	m.DryRun(cmd, m.clock, nil)
+	return mismatch
+}
+
+// observeMismatches reports each commit that a schema refuses, until the result is called.
+func (m *Machine) observeMismatches(refused func(*mismatchError)) (stop func()) {
 	m.store.Verify = func(in state.Inspector) error {
 		err := m.verify(in)
 		if wrong, ok := err.(*mismatchError); ok {
-			mismatch = wrong.text
+			refused(wrong)
 		}
 		return err
 	}
-	m.DryRun(cmd, m.clock, nil)
-	return mismatch
+	return func() { m.store.Verify = m.verify }
+}
+
+// listMismatches makes all further scans list their mismatches, as in a requested dry run, until stop is called. The result
+// collects them.
+func (m *Machine) listMismatches() (all *mismatchError, stop func()) {
+	all = &mismatchError{}
+	m.listedMismatches = mismatchesListedMax
+	stopObserving := m.observeMismatches(func(wrong *mismatchError) {
+		all.listed = append(all.listed, wrong.listed...)
+		m.listedMismatches -= len(wrong.listed)
+	})
+	return all, func() {
+		stopObserving()
+		m.listedMismatches = 0
+	}
 }

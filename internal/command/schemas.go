@@ -69,6 +69,9 @@ const (
 	ScanTooLong = "checking the data against its schema exceeds the instruction limit"
 )
 
+// MismatchAdvice is that last line for a deploy, unless it resumes a halted migration.
+const MismatchAdvice = "convert these values in migrate, repair them with 'syncsh exec', or loosen the class; 'syncsh deploy --dry-run --json' lists them"
+
 // ScanRefusal returns err if it is the refusal of a scan, and otherwise nil.
 func ScanRefusal(err error) *Error {
 	e, ok := errors.AsType[*Error](err)

@@ -37,7 +37,7 @@ func BlockingObjects(err error, d *command.Description) (prototypes []command.Ob
 // AdviseMigrating changes the advice in err, if that reports mismatches, to the steps of a migration.
 func AdviseMigrating(ctx context.Context, err error, c deploy.Describer) {
 	refusal := command.ScanRefusal(err)
-	if refusal == nil {
+	if refusal == nil || !strings.HasSuffix(refusal.Message, command.MismatchAdvice) { // a halted migration must keep its version
 		return
 	}
 	d, _ := c.Describe(ctx) // without it, the node's advice stays
@@ -48,7 +48,7 @@ func AdviseMigrating(ctx context.Context, err error, c deploy.Describer) {
 	if versions == nil {
 		return
 	}
-	findings := refusal.Message[:strings.LastIndexByte(refusal.Message, '\n')+1]
+	findings := strings.TrimSuffix(refusal.Message, command.MismatchAdvice)
 	refusal.Message = findings + "to keep the data, loosen the class, or set the option " + strings.Join(versions, " and ") +
 		" and convert these values in a method migrate"
 }
