@@ -65,10 +65,12 @@ func TestDefinitionsAreComplete(t *testing.T) {
 		}
 	}
 	maps.DeleteFunc(defined, func(name string, _ bool) bool {
-		// Skip two classes whose fields this test can't enumerate. syncsh.Response is an HTTP
+		// Skip three classes whose fields this test can't enumerate. syncsh.Response is an HTTP
 		// response, and TestHTTP in package shell checks its fields. syncsh.WatchOptions is a table
 		// that the user's script creates, so syncsh has no value of that class to inspect.
-		return strings.HasPrefix(name, "syncsh.Response.") || strings.HasPrefix(name, "syncsh.WatchOptions.")
+		// syncsh.Object exists only for editors.
+		class := name[:max(strings.LastIndexByte(name, '.'), 0)]
+		return slices.Contains([]string{"syncsh.Response", "syncsh.WatchOptions", "syncsh.Object<T>"}, class)
 	})
 
 	available := map[string]bool{}
