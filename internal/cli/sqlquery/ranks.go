@@ -50,6 +50,13 @@ func (ts tokens) variableRanks() iter.Seq[percentileCall] {
 	}
 }
 
+func (ts tokens) hasVariableRank() bool {
+	for range ts.variableRanks() {
+		return true
+	}
+	return false
+}
+
 // afterAggregate returns the position that follows the call at i, and its FILTER and OVER.
 func (ts tokens) afterAggregate(i int) int {
 	end := ts.afterCall(i)
@@ -83,10 +90,19 @@ func withRankChecks(text string) string {
 		text string
 	}
 	var insertions []insertion
-	for call := range tokenize(text).variableRanks() {
+	ts := tokenize(text)
+	for call := range ts.variableRanks() {
 		name := call.text[0]
 		end := call.text[len(call.text)-1].end
 		insertions = append(insertions, insertion{name.start, " coalesce(" + rankCheckName + text[name.end:end] + ", "}, insertion{end, ")"})
+	}
+	names := ts.names()
+	for result := range ts.subqueryResults() {
+		end := result[len(result)-1].end
+		name := text[result[0].start:end] // without an alias, a column is named by its text, which a check would change
+		if _, mentioned := names[folded(name)]; mentioned && result.hasVariableRank() {
+			insertions = append(insertions, insertion{end, " as " + quoted(name)})
+		}
 	}
 	slices.SortStableFunc(insertions, func(a, b insertion) int { return cmp.Compare(a.at, b.at) })
 	var b strings.Builder

@@ -38,3 +38,17 @@ func TestPercentileTakesComputedRank(t *testing.T) {
 		f.check(text, want)
 	}
 }
+
+func TestPercentileKeepsItsNameInASubquery(t *testing.T) {
+	f := newFixture(t, "a", latencies)
+	for text, want := range map[string]string{
+		`select "percentile(v, p)" from (select percentile(v, p) from a.t group by g)`:                     "2;9",
+		`select s.[PERCENTILE(v, p) + 1] from (select g, percentile(v, p) + 1 from a.t group by g) s`:      "3;10",
+		`with s as (select percentile(v, p / 2) from a.t group by g) select "percentile(v, p / 2)" from s`: "1.5;8.5",
+		`select "percentile(v, p)" from (select percentile(v, p) from a.t group by g union all select 0)`:  "2;9;0",
+		`select "percentile(v, p)" from (select percentile(v, p) "percentile(v, p)" from a.t group by g)`:  "2;9",
+		`select "percentile(v, p)" from (select percentile(v, p) from a.t)`:                                "! must be the same in all rows of a group",
+	} {
+		f.check(text, want)
+	}
+}

@@ -55,6 +55,25 @@ func newScope(outer *scope, with, text tokens) *scope {
 	return s
 }
 
+// subqueryResults iterates over the results that name the columns of each subquery: those of its first SELECT.
+func (ts tokens) subqueryResults() iter.Seq[tokens] {
+	return func(yield func(tokens) bool) {
+		for i, t := range ts {
+			if !t.is("(") || !ts.at(i+1).beginsSelect() {
+				continue
+			}
+			subquery := ts.inside(i)
+			first := subquery[:subquery.find(compounds...)]
+			first = first.skip(first.find("select"))
+			for _, result := range newScope(nil, nil, first).results {
+				if len(result) > 0 && !yield(result) {
+					return
+				}
+			}
+		}
+	}
+}
+
 // name returns what qualifies the item's columns. It is no name if a subquery lacks an alias.
 func (item fromItem) name() token { return item.text.at(len(item.text) - 1) }
 
