@@ -26,7 +26,7 @@ func TestPick(t *testing.T) {
 			t.Errorf("%v with %v: %d, %v", Spoken(), c.theirs, got, err)
 		}
 	}
-	if _, err := Pick(Versions{3, 3}); !strings.HasPrefix(err.Error(), "local protocol 4-10, remote 3: no protocol version in common") {
+	if _, err := Pick(Versions{3, 3}); !strings.HasPrefix(err.Error(), "local protocol 4-11, remote 3: no protocol version in common") {
 		t.Error(err)
 	}
 }
