@@ -7,18 +7,17 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// An Outline describes what deployed scripts offer each other. Apart from its deprecated methods,
-// it reads nothing that the machine changes, so one other goroutine may use it.
+// An Outline describes what deployed scripts offer each other. It reads nothing that the machine
+// changes, so one other goroutine may use it.
 type Outline struct {
 	code       *code
 	prog       *program
 	roots      *roots
 	signatures *signature.Lazy
-	instances  map[string][]*object // by prototype; filled by Lacking
 }
 
 func newOutline(c *code, p *program, r *roots) Outline {
-	return Outline{c, p, r, &signature.Lazy{Scripts: c.scripts}, map[string][]*object{}}
+	return Outline{c, p, r, &signature.Lazy{Scripts: c.scripts}}
 }
 
 func (m *Machine) outline() Outline { return newOutline(m.code, m.prog, m.roots) }

@@ -2,8 +2,8 @@
 // snapshots. All I/O goes through the FS interface, so that a simulator can tear writes,
 // lose unsynced data, fill the disk and flip bits.
 //
-// It is part of the engine. Applications use [github.com/syncsh/syncsh] and
-// [github.com/syncsh/syncsh/client] instead.
+// It is part of the engine, and apart from [History] its API promises nothing: any release may change
+// it. Applications use [github.com/syncsh/syncsh] and [github.com/syncsh/syncsh/client] instead.
 //
 // # Guarantees
 //

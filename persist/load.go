@@ -44,17 +44,13 @@ func (r *Recovered) Configuration() raft.Configuration {
 	return raft.Configuration{}
 }
 
-// Torn describes an incomplete write at the end of the log.
+// Torn describes an incomplete write at the end of the log. It was never acknowledged, unless the
+// durability setting is "async" or the disk has lost synced sectors.
 type Torn struct {
 	File   string // name in the data directory
 	Offset int64  // start of the record
 	Bytes  int64  // length up to the last non-zero byte
 }
-
-// TornMeaning explains a torn record to operators. A torn record was normally never
-// acknowledged. It may have been if the durability setting is "async" or the disk lost
-// synced sectors.
-const TornMeaning = "a crash leaves one that was never acknowledged (but with durability async), a disk that lost stored sectors one that was"
 
 // String says where the torn record was and how many bytes were truncated.
 func (t *Torn) String() string {

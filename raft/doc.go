@@ -3,8 +3,8 @@
 // each Output: save, send, apply. The package uses no goroutine, clock, random source, file
 // or socket, so the same code runs in a real node and in the simulator.
 //
-// It is part of the engine. Applications use [github.com/syncsh/syncsh] and
-// [github.com/syncsh/syncsh/client] instead.
+// It is part of the engine, and its API promises nothing: any release may change it. Applications
+// use [github.com/syncsh/syncsh] and [github.com/syncsh/syncsh/client] instead.
 //
 // The protocol follows Diego Ongaro's dissertation "Consensus: Bridging Theory and
 // Practice" (2014). In comments, § refers to its sections, and "scenario" to the numbered

@@ -106,8 +106,10 @@ func TestEveryWayToCountAgrees(t *testing.T) {
 
 			dump := snapshotOf(t, v)
 			measured, discounts := int64(TableBytes), int64(0)
-			must(Measure(bytes.NewReader(dump), func(_ string, _ lua.LValue, entry, _ int64) { measured += entry }))
-			must(MeasureEntries(bytes.NewReader(dump), func(e MeasuredEntry) { discounts += e.Discount }))
+			must(MeasureEntries(bytes.NewReader(dump), func(e MeasuredEntry) {
+				measured += e.Bytes
+				discounts += e.Discount
+			}))
 			check("the size of a dump", measured, w.m.size(true))
 			check("the size of a dump without the discount", measured+discounts, w.m.size(false))
 

@@ -26,8 +26,6 @@ const ofWriter = "only a writer tracks indexes, and it has one handle for each t
 
 // mayCompareValues lists the functions that use == or a map on Lua values, and why no reader's handle is affected.
 var mayCompareValues = map[string]string{
-	"deprecated.go Dropped":              "scalars",
-	"deprecated.go Members":              "keys",
 	"diff.go Values":                     "at most one is a table",
 	"index_migration.go postpone":        ofWriter,
 	"index_read.go collateChange":        ofWriter,
