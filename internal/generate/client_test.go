@@ -119,7 +119,7 @@ func TestResultsHavePublicTypes(t *testing.T) {
 		text []byte
 		want []string
 	}{
-		"Python":     {Python(d.Objects, signature.Read(&d)), []string{"class Watch:", "-> Watch_:", "-> Mirror_:", "-> Consumer_:", "-> LiveQuery[", "_Watch = Watch_"}},
+		"Python":     {Python(d.Objects, signature.Read(&d)), []string{"class Watch:", "-> Watch_:", "-> Mirror_:", "-> Consumer_:", "-> LiveQuery["}},
 		"TypeScript": {TypeScript(d.Objects, signature.Read(&d)), []string{"export class Mirror {", "export class Mirror_<", "options?: MirrorOptions): Promise<Mirror_<", "): Store<T>"}},
 		"Python with the package": {
 			PythonImporting(d.Objects, signature.Read(&d), Package{}), []string{"Consumer as Consumer_", "-> Consumer_:", "-> LiveQuery["},
@@ -154,7 +154,7 @@ function Shop.query:search(kind, limit) end
 // shadowingProgram is a Python program that uses the client generated from shadowingScript. Each
 // line marked "type: ignore" must have the named type error. If it doesn't, mypy --strict fails
 // because the comment is unused.
-const shadowingProgram = `from syncsh import Cluster, Consumer, Dict, Mirror, Order, Queue, Shop, Watch, _Watch
+const shadowingProgram = `from syncsh import Cluster, Consumer, Dict, Mirror, Order, Queue, Shop, Watch
 
 for order in Shop(Cluster()).search("list", 1):
     print(order["customer"].upper())
@@ -170,7 +170,7 @@ with Shop(Cluster().acting_as("ann")).live.search("list", 1, max_staleness=None)
     wrong = orders.value  # type: ignore[assignment]
     mirror: Mirror = orders
 watch: Watch = Cluster().watch("shop")
-events: _Watch = Cluster().events("*")
+events: Watch = Cluster().events("*")
 jobs: Consumer = Queue(Cluster()).consume()
 prices.live.keys()  # type: ignore[call-arg]
 prices.tea = 3  # type: ignore[attr-defined]

@@ -23,7 +23,7 @@ func TestPythonFastPath(t *testing.T) {
 	seen := map[string]bool{}
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/v1/session" {
-			io.WriteString(w, "{\"session\":1}\n")
+			io.WriteString(w, "{\"session\":1,\"ttl\":3600}\n")
 			return
 		}
 		body, _ := io.ReadAll(r.Body)

@@ -55,12 +55,12 @@ func TestSupportIsComplete(t *testing.T) {
 	}
 }
 
-// Users keep the files that an earlier release generated, so whatever those import must remain.
+// Users keep the files that the last release generated, so whatever those import must remain.
 func TestSupportKeepsReleasedNames(t *testing.T) {
 	for module, released := range map[string]string{
-		pythonRuntime + "support.py": `Cluster HeldLock _Accessor _Consumer _Future _LiveQuery _Pages _as_dict _as_list _change_list_item
+		pythonRuntime + "support.py": `Cluster Consumer HeldLock LiveQuery _Accessor _Describe _Future _Pages _as_dict _as_list _change_list_item
 			_delete_dict_item _dict_item _in_thread _list_item _set_attribute`,
-		typescriptRuntime + "support.ts": `Cluster _Mirror _MirrorOptions ConsumeOptions HeldLock HoldOptions ReservedJob _liveOptions
+		typescriptRuntime + "support.ts": `Cluster Mirror MirrorOptions ConsumeOptions HeldLock HoldOptions ReservedJob _liveOptions
 			consumeQueue holdLock requireVersion`,
 	} {
 		present := identifiersIn(source(module))

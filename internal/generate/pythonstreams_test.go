@@ -150,24 +150,6 @@ print(first.value)`,
 		want: "a-closed",
 	},
 	{
-		name: "an older node",
-		program: `
-print(pool.submit(cluster.live, "o", "q").exception().detail)
-e = cluster.acting_as("ann").submit("o", "m").exception()
-print(e.detail, e.happened)`,
-		intercept: func(_ *sharingNode, w http.ResponseWriter, r *http.Request) bool {
-			switch {
-			case r.URL.Path == "/v1/session":
-				io.WriteString(w, `{"session":1}`)
-				return true
-			case r.URL.Path == "/v1/calls" && r.URL.Query().Has("acting"):
-				return refuseWith(w, 400, "bad_argument", `unknown option "acting": valid options are values`)
-			}
-			return refuseWith(w, 404, "not_found", "there is nothing at "+r.URL.Path)
-		},
-		want: "live queries require a newer version of syncsh: upgrade the nodes\nacting for a user requires a newer version of syncsh: upgrade the nodes False",
-	},
-	{
 		name: "a helper that can't watch polls",
 		program: `
 import syncsh
@@ -180,8 +162,7 @@ print(syncsh._Waiter(cluster, ["queue", "ready_count"], bool, "ready").until(lam
 	},
 }
 
-// The Python client's streams work behind load balancers, and cope with nodes that are too old for
-// streams or that refuse them.
+// The Python client's streams work behind load balancers, and cope with nodes that refuse them.
 func TestPythonStreams(t *testing.T) {
 	requirePrograms(t, "python3")
 	dir := t.TempDir()

@@ -41,9 +41,9 @@ func startMockNodes(t *testing.T, serve func(c *mockNodes, node int, w http.Resp
 			w.Header()["Syncsh-As"] = r.Header["Syncsh-As"]
 			switch r.URL.Path {
 			case "/v1/session":
-				fmt.Fprintf(w, "{\"session\":%d}\n", c.sessions.Add(1))
+				fmt.Fprintf(w, "{\"session\":%d,\"ttl\":3600}\n", c.sessions.Add(1))
 				return
-			// Act as an older node without shared streams, so that the client opens a separate
+			// Act as a proxy that passes no shared streams, so that the client opens a separate
 			// request for each watch.
 			case "/v1/stream":
 				http.NotFound(w, r)
@@ -510,16 +510,6 @@ print(futures[249].result(), futures[250].done())`,
 		want: "250 False",
 	},
 	{
-		name: "a mirror of an older node",
-		ts:   `await cluster.mirror("o").catch((e) => console.log(e.detail))`,
-		py:   `print(pool.submit(cluster.mirror, "o").exception().detail)`,
-		serve: func(_ *mockNodes, _ int, w http.ResponseWriter, r *http.Request) {
-			w.WriteHeader(http.StatusNotFound)
-			io.WriteString(w, strings.Replace(refusal("not_found", 404, "false"), "a text", "there is nothing at "+r.URL.Path, 1))
-		},
-		want: "mirrors require a newer version of syncsh: upgrade the nodes",
-	},
-	{
 		name: "a mirror whose load is interrupted, and which resumes without one",
 		ts: `
 const m = await cluster.mirror("o");
@@ -558,30 +548,6 @@ print(*(future.result() for future in futures))`,
 			}
 		},
 		want: "1:map[as:ann] 1:o 1:map[as: é%]",
-	},
-	{
-		name: "an older node gets a batch for each user, and a caller's calls keep their order",
-		ts: `
-const users = [cluster.actingAs("ann"), cluster.actingAs("ann"), cluster, cluster.actingAs(" é%"), cluster.actingAs("ann")];
-console.log(...(await Promise.all(users.map((user, i) => user.call("o" + i, "m", [])))))`,
-		py: `
-users = [cluster.acting_as("ann"), cluster.acting_as("ann"), cluster, cluster.acting_as(" é%"), cluster.acting_as("ann")]
-send = gather(cluster, "write")
-futures = [user.submit(f"o{i}", "m") for i, user in enumerate(users)]
-send()
-print(*(future.result() for future in futures))`,
-		serve: func(c *mockNodes, _ int, w http.ResponseWriter, r *http.Request) {
-			if r.URL.Query().Has("as") {
-				c.calls.Add(-1)
-				refuseWith(w, 400, "bad_argument", `unknown option "as": valid options are values, read`)
-				return
-			}
-			body, _ := io.ReadAll(r.Body)
-			for range strings.Lines(string(body)) {
-				fmt.Fprintf(w, "{\"values\":[\"%d/%d:%s:%s\"]}\n", c.executed.Add(1), c.calls.Load(), r.Header.Get("Syncsh-As"), r.URL.Query().Get("acting"))
-			}
-		},
-		want: "1/1:ann:true 2/1:ann:true 3/2:: 4/3:%20%C3%A9%25:true 5/4:ann:true",
 	},
 	{
 		name: "a user's call to an object overtakes another user's",

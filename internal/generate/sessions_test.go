@@ -38,7 +38,7 @@ async function step(seconds, method) {
 `,
 }
 
-// startKeyEcho starts a node whose calls return their idempotency key. With a ttl of 0, it is too old to report one.
+// startKeyEcho starts a node whose calls return their idempotency key.
 func startKeyEcho(t *testing.T, ttl int) (addr string) {
 	var mu sync.Mutex
 	var sessions, calls int
@@ -49,7 +49,7 @@ func startKeyEcho(t *testing.T, ttl int) (addr string) {
 		switch r.URL.Path {
 		case "/v1/session":
 			sessions++
-			if ttl > 0 && strings.Contains(fmt.Sprint(r.Header["Prefer"]), "session-ttl") {
+			if strings.Contains(fmt.Sprint(r.Header["Prefer"]), "session-ttl") {
 				fmt.Fprintf(w, "{\"session\":%d,\"ttl\":%d}\n", sessions, ttl)
 			} else {
 				fmt.Fprintf(w, "{\"session\":%d}\n", sessions)
@@ -88,7 +88,6 @@ func TestIdleSessionsAreReplaced(t *testing.T) {
 		{"method's error", 3600, `0,"m" 2000,"raises" 2000,"m"`, "1.1 script 1.3"},
 		{"unknown outcome", 3600, `0,"doubtful" 3400,"denied" 0,"m" 3400,"m"`, "forgotten denied 1.3 2.1"},
 		{"short ttl", 50, `0,"m" 5,"m" 26,"m"`, "1.1 1.2 2.1"},
-		{"older node", 0, `0,"m" 3200,"m" 3301,"m"`, "1.1 1.2 2.1"},
 		{"lost response", 1, `0,"lost"`, "1.1"},
 	} {
 		for _, client := range []struct{ command, batched, step string }{

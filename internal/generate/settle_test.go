@@ -29,7 +29,7 @@ jobs.run(lambda job: jobs.stop())`,
 				body, _ := io.ReadAll(r.Body)
 				switch {
 				case r.URL.Path == "/v1/session":
-					fmt.Fprintf(w, "{\"session\":%d}\n", sessions.Add(1))
+					fmt.Fprintf(w, "{\"session\":%d,\"ttl\":3600}\n", sessions.Add(1))
 				case strings.Contains(string(body), `"ack"`):
 					io.WriteString(w, responses[min(acks.Add(1)-1, 2)])
 				default:

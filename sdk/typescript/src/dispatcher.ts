@@ -28,7 +28,7 @@ export class _Dispatcher {
   constructor(nodes: _Nodes, kind: _Kind) {
     this.#nodes = nodes;
     this.#kind = kind;
-    this.#order = new _Order(this.#pace, nodes.legacy);
+    this.#order = new _Order(this.#pace);
   }
 
   add(call: _Call) {

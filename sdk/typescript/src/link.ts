@@ -128,7 +128,7 @@ export class _Link {
       why = e instanceof Error ? lost(e) : (e as _Problem);
     }
     if (this.ended.signal.aborted) return "closed";
-    // An older node, or a proxy that passes only certain routes. Any other error recurs on the item's own connection.
+    // A proxy may pass only certain routes. Any other error recurs on the item's own connection.
     if (id === undefined && (why === "closed" || why.status < 503)) return "unshared";
     this.#nodes.leave(this.node);
     return why;

@@ -1,6 +1,5 @@
 // Which of the waiting calls may be sent next.
 import { type _Call, sizeOf } from "./call.js";
-import type { _Legacy } from "./legacy.js";
 import type { _Pace } from "./pace.js";
 
 const _BATCH_CALLS_MAX = 1024; // a session's window
@@ -51,7 +50,6 @@ export class _Barrier {
  */
 export class _Order {
   #pace: _Pace;
-  #legacy: _Legacy;
   #ready: (_Call | _Barrier)[] = [];
   #parked: _Call[] = []; // set aside until reconsider()
   #refused = new globalThis.Set<string>(); // objects whose calls are being retried
@@ -60,9 +58,8 @@ export class _Order {
   #unanswered = 0; // bytes in stalled batches
   #slow: string[] = []; // objects, the latest last
 
-  constructor(pace: _Pace, legacy: _Legacy) {
+  constructor(pace: _Pace) {
     this.#pace = pace;
-    this.#legacy = legacy;
   }
 
   add(item: _Call | _Barrier) {
@@ -117,7 +114,6 @@ export class _Order {
   #belongsElsewhere(call: _Call, batch: _Batch): boolean {
     const [first] = batch.calls;
     if (!first) return false;
-    if (this.#legacy.separates(call.acting, first.acting)) return true;
     if (call.object === first.object || batch.hasCallerOf(call)) return false;
     return this.#slow.includes(call.object) || this.#slow.includes(first.object);
   }

@@ -50,7 +50,7 @@ export function useMirror(source: _Value, ...given: _Value[]): Followed<_Value> 
 function untyped(source: _Value, given: _Value[]): [Cluster, string, ..._Value[]] {
   if (typeof source?._identity === "function") return [source, given[0], ...given.slice(1)];
   if (!source?.constructor?._source) {
-    throw new TypeError("expected a Cluster, or an instance of a class from 'syncsh generate' 0.5 or later");
+    throw new TypeError("expected a Cluster, or an instance of a class from 'syncsh generate'");
   }
   const [cluster, object] = source.constructor._source(source);
   return [cluster, object, ...given];

@@ -1,8 +1,5 @@
-// What generated classes import from the package. Users keep such files across releases, so no name may be removed or
-// changed.
-import type { Mirror, MirrorOptions } from "./mirror.js";
-import type { _Value } from "./values.js";
-
+// What generated classes import from the package. Users keep such files when they upgrade, so the names that the last
+// release's files import must stay.
 export type { Cluster } from "./cluster.js";
 export type { Mirror, MirrorOptions } from "./mirror.js";
 export type { HeldLock, HoldOptions } from "./locks.js";
@@ -12,7 +9,3 @@ export { _liveOptions } from "./mirror.js";
 export { holdLock } from "./locks.js";
 export { consumeQueue } from "./queues.js";
 export { requireVersion } from "./version.js";
-
-// The names of these types in files that 0.5 generated.
-export type _Mirror<T = _Value> = Mirror<T>;
-export type _MirrorOptions = MirrorOptions;

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-import re
 import time
 import typing
 from collections.abc import Iterator
@@ -16,7 +15,6 @@ from .values import SyncshError, _decode, _is_unrouted
 
 _Message = dict[str, str]  # its fields: event, id and data
 _Records = list[dict[str, Any]]
-_NO_ROUTE = re.compile("there is nothing at /v1/(mirror|live)")  # the response of an older node
 
 
 def _messages(response: typing.Iterable[str]) -> Iterator[list[_Message]]:
@@ -75,7 +73,7 @@ class _Follower:
         After each yield, reconnect() says whether to replace the request. Each attempt begins with share(), which
         either makes the attempt on a shared connection, or returns False to leave it to the link.
         """
-        link, outdated = self.link, 0
+        link = self.link
         self.by = math.inf if self._begun else _now() + self._nodes.timeout
         while not link.stopped:
             try:
@@ -87,13 +85,7 @@ class _Follower:
                             break
                     link.leave()
             except SyncshError as e:
-                if e.status == 404 and (route := _NO_ROUTE.match(e.detail)):
-                    if (outdated := outdated + 1) >= len(self._nodes.nodes) and self.by < math.inf:
-                        what = "mirrors" if route[1] == "mirror" else "live queries"
-                        raise SyncshError(
-                            e.code, f"{what} require a newer version of syncsh: upgrade the nodes", False, 404
-                        ) from None
-                elif not link.stopped and (not self._may_pass(e) or _now() + self.patience / 10 > self.by):
+                if not link.stopped and (not self._may_pass(e) or _now() + self.patience / 10 > self.by):
                     raise
             finally:
                 link.close()

@@ -52,6 +52,3 @@ class _Accessor(typing.Generic[_T]):
 
     def __get__(self, instance: object, _: object = None) -> _T:
         return typing.cast(_T, self) if instance is None else self._get(instance)
-
-
-_LiveQuery = LiveQuery  # its name before 0.6

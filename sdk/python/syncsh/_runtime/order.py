@@ -76,15 +76,10 @@ class _Order:
             self._park(call)
             return True
 
-        if batch.calls:
-            if call.acting != batch.calls[0].acting and call.nodes._legacy.separates_users():
-                if not batch.has_caller_of(call):
-                    batch.passed_over += 1
-                return False
-            if self._slow and self._is_kept_apart(call, batch):
-                batch.passed_over += 1
-                self._park(call)
-                return True
+        if batch.calls and self._slow and self._is_kept_apart(call, batch):
+            batch.passed_over += 1
+            self._park(call)
+            return True
 
         size = call.size()
         if batch.size + size > batch.size_max:

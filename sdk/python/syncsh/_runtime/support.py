@@ -1,6 +1,6 @@
 """What generated classes import from the package.
 
-Users keep such files across releases, so no name may be removed or changed.
+Users keep such files when they upgrade, so the names that the last release's files import must stay.
 """
 
 from .cluster import Cluster, _Future, _set_attribute
@@ -14,9 +14,9 @@ from .containers import (
     _Pages,
 )
 from .explainer import _Describe
-from .live import LiveQuery, _Accessor, _LiveQuery
+from .live import LiveQuery, _Accessor
 from .locks import HeldLock
-from .queues import Consumer, _Consumer
+from .queues import Consumer
 from .threads import _in_thread
 
 __all__ = [
@@ -25,10 +25,8 @@ __all__ = [
     "HeldLock",
     "LiveQuery",
     "_Accessor",
-    "_Consumer",
     "_Describe",
     "_Future",
-    "_LiveQuery",
     "_Pages",
     "_as_dict",
     "_as_list",

@@ -6,7 +6,6 @@ import base64
 import contextlib
 import json
 import math
-import re
 import typing
 from typing import Any
 
@@ -134,8 +133,7 @@ def _unsupported(v: Any) -> Any:
 
 
 def _decode(text: str) -> Any:
-    hooks = '"$' in text or _LONG_NUMBER.search(text)  # they are several times slower than the parser
-    decoder = _HOOKED_DECODER if hooks else _DECODER
+    decoder = _HOOKED_DECODER if '"$' in text else _DECODER  # the hook is several times slower than the parser
     if text[:1] == "[":  # the usual case, without the two searches for white space
         value, end = decoder.raw_decode(text)
         if end == len(text):
@@ -162,13 +160,8 @@ def _warn_of_merged_keys() -> None:
     )
 
 
-def _integer(text: str) -> int:
-    return int(text) if len(text) < 16 else int(float(text))  # older nodes round the last digits of a large float
-
-
 # What JSON has no form for: docs/HTTP.md#values.
 _FORMS: dict[str, typing.Callable[[Any], Any]] = {"$number": float, "$bytes": base64.b64decode, "$map": _map}
 _SCALARS: dict[type, typing.Callable[[Any], str]] = {str: json.encoder.encode_basestring, int: repr}
-_LONG_NUMBER = re.compile("[0-9]" * 16)
 _ENCODER = json.JSONEncoder(ensure_ascii=False, separators=(",", ":"), allow_nan=False, default=_unsupported)
-_DECODER, _HOOKED_DECODER = json.JSONDecoder(), json.JSONDecoder(object_hook=_form, parse_int=_integer)
+_DECODER, _HOOKED_DECODER = json.JSONDecoder(), json.JSONDecoder(object_hook=_form)
