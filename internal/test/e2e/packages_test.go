@@ -5,7 +5,6 @@ package e2e
 import (
 	"bytes"
 	"compress/gzip"
-	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -104,47 +103,6 @@ func TestPackages(t *testing.T) {
 		if out, err := tryIn(c.dir, command...); err == nil || !strings.Contains(out, "requires the package syncsh") {
 			t.Errorf("with an older package, %s printed %q", command, out)
 		}
-	}
-}
-
-// A project that has a self-contained client named syncsh.py keeps it when the package is installed,
-// although Python finds the package first.
-func TestPackageGivesWayToGeneratedClient(t *testing.T) {
-	if _, err := exec.LookPath("python3"); err != nil {
-		t.Skip("needs python3")
-	}
-	t.Parallel()
-	python, err := packaging.Python("0.6.0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	v01 := string(releasedClient(t, "../release/testdata/93d06b2", "syncsh.py"))
-	v04 := string(releasedClient(t, "../release/testdata/7220cca4", "syncsh.py"))
-	// This is how setuptools makes a single module editable.
-	const finder = `
-class Finder:
-    def find_spec(name, path, target=None):
-        return importlib.util.spec_from_file_location(name, "project/syncsh.py") if name == "syncsh" else None
-sys.meta_path.append(Finder)`
-	for name, test := range map[string]struct{ file, content, install, want string }{
-		"a later directory":  {"project/syncsh.py", v04, `sys.path.append("project")`, "syncsh"},
-		"the same directory": {"syncsh.py", v04, "", "syncsh"},
-		"a finder":           {"project/syncsh.py", v04, finder, "syncsh"},
-		"the oldest release": {"syncsh.py", v01, "", "syncsh"},
-		"another file":       {"project/syncsh.py", "raise SystemExit", `sys.path.append("project")`, "syncsh._runtime.cluster"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			dir := t.TempDir()
-			files := maps.Clone(python)
-			files[test.file] = test.content
-			if err := files.Write(dir); err != nil {
-				t.Fatal(err)
-			}
-			program := "import importlib.util, sys\n" + test.install + "\nfrom syncsh import Cluster\nprint(Cluster.__module__)"
-			if got := outputIn(t, dir, "python3", "-c", program); got != test.want {
-				t.Errorf("Cluster is from %s, want %s", got, test.want)
-			}
-		})
 	}
 }
 

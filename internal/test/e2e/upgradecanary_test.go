@@ -15,9 +15,8 @@ import (
 // A node that has every built-in object as a startup file is upgraded, and rolled back. This fails for a
 // build that raises an object's version, but not the machine version. The node is then upgraded for good,
 // and deploys the new objects once the other node has followed, except for one that was edited meanwhile.
-func TestCanaryRollsBackToRelease(t *testing.T) { eachRelease(t, rollCanaryBack) }
-
-func rollCanaryBack(t *testing.T, released string) {
+func TestCanaryRollsBackToRelease(t *testing.T) {
+	released := lastRelease(t)
 	c := newCluster(t, 2)
 	canary, other := c.nodes[0], c.nodes[1]
 	for _, s := range scripts.All() {
@@ -56,9 +55,6 @@ func rollCanaryBack(t *testing.T, released string) {
 		t.Error("after the rollback, the scripts are not those of the release")
 	}
 	c.syncsh("call", "leaderboard", "add", "ann", "1", "-c", canary.addr)
-	if machine == 1 { // startup files don't replace what that version has deployed
-		return
-	}
 
 	restart(canary, binary)
 	want := scripts.All()

@@ -32,9 +32,8 @@ type returningCluster struct {
 // A cluster is upgraded completely, and uses the new built-in objects and each form of undo. It then returns to
 // a release of the same machine version node by node, under load. That release must find all data, run the new
 // objects and its own on that data, and either undo an older mistake correctly or refuse to.
-func TestReturnToRelease(t *testing.T) { eachRelease(t, returnToRelease) }
-
-func returnToRelease(t *testing.T, released string) {
+func TestReturnToRelease(t *testing.T) {
+	released := lastRelease(t)
 	if machineVersion(t, released) < luafsm.MachineVersion {
 		t.Skip("has an older machine version: make upgrade rolls back only a canary")
 	}
@@ -66,7 +65,7 @@ pqueue:reserve_or_wait("third")`)
 
 	// The leader's snapshot is written by the new binary, and the others have only its log.
 	c.syncsh("snapshot", "-c", c.node(c.awaitHealthy(3).Leader).addr)
-	programs := append(c.startReleasedTally(filepath.Base(released)), c.startTally()...)
+	programs := append(c.startReleasedTally(released), c.startTally()...)
 	c.awaitTallyIncrease(100)
 	c.restartAll(released)
 	c.awaitTallyIncrease(100)

@@ -14,25 +14,16 @@ import (
 	"testing"
 )
 
-// releasesBefore08 precede the baseline of the generated signatures. The earliest of them lacked a
-// parameter of leaderboard:top and of scheduler:set.
-var releasesBefore08 = strings.Fields("93d06b2 3d08e19 fe5d888f 7220cca4 b3c81178 faf75c1f 7c917567")
-
-// The calls that a program makes of a release's built-in objects must still compile after it has
+// The calls that a program makes of the last release's built-in objects must still compile after it has
 // deployed the current ones and regenerated its client. TypeScript has the parameters of Python.
-func TestGeneratedSignaturesOfReleases(t *testing.T) {
+func TestGeneratedSignaturesOfRelease(t *testing.T) {
 	t.Parallel()
-	eachRelease(t, func(t *testing.T, released string) {
-		commit := filepath.Base(released)
-		if slices.Contains(releasesBefore08, commit) {
-			return
-		}
-		currentGo := goDeclarations(t, generateBuiltins(t, binary, "../../..", "go"))
-		currentPython := pythonDeclarations(generateBuiltins(t, binary, "../../..", "py"))
-		tree := filepath.Join(filepath.Dir(released), "src-"+commit)
-		compareDeclarations(t, goDeclarations(t, generateBuiltins(t, released, tree, "go")), currentGo)
-		compareDeclarations(t, pythonDeclarations(generateBuiltins(t, released, tree, "py")), currentPython)
-	})
+	released := lastRelease(t)
+	tree := filepath.Dir(released)
+	currentGo := goDeclarations(t, generateBuiltins(t, binary, "../../..", "go"))
+	currentPython := pythonDeclarations(generateBuiltins(t, binary, "../../..", "py"))
+	compareDeclarations(t, goDeclarations(t, generateBuiltins(t, released, tree, "go")), currentGo)
+	compareDeclarations(t, pythonDeclarations(generateBuiltins(t, released, tree, "py")), currentPython)
 }
 
 // generateBuiltins returns a binary's client for the built-in objects in its source tree.

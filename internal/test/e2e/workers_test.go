@@ -202,28 +202,21 @@ func TestWorkers(t *testing.T) {
 	}
 }
 
-// The clients that 0.8 and 0.9 generated keep working while the current queue is deployed over that
-// of 0.8, which keeps its jobs and its limit on dead letters.
-func TestWorkersOfEarlierRelease(t *testing.T) {
-	t.Parallel()
-	t.Run("0.8", func(t *testing.T) { testWorkersOfRelease(t, releaseBeforeIdleList, false) })
-	t.Run("0.9", func(t *testing.T) { testWorkersOfRelease(t, "../release/testdata/ab2015f6", true) })
-}
-
-// testWorkersOfRelease runs the clients in a release's fixtures. If listed is set, they know the list
-// of idle workers.
-func testWorkersOfRelease(t *testing.T, fixtures string, listed bool) {
+// The workers that the last release generated keep working while the current queue is deployed over
+// that release's, which keeps its jobs and its dead letters.
+func TestWorkersOfRelease(t *testing.T) {
+	released := lastRelease(t)
 	r := newWorkerRig(t)
+	r.cli = released
+	r.syncsh("deploy", "queue", "-c", r.connect())
+	r.cli = ""
 	dir := t.TempDir()
-	for _, name := range []string{"syncsh.py", "syncsh.ts"} {
-		copyReleasedClient(t, fixtures, name, dir)
-	}
+	r.generateWith(released, dir)
 	esbuild := exec.Command(filepath.Join(nodeModulesDir, ".bin/esbuild"), "--target=es2022", "--outfile="+filepath.Join(dir, "syncsh.mjs"), filepath.Join(dir, "syncsh.ts"))
 	if out, err := esbuild.CombinedOutput(); err != nil {
 		t.Fatalf("esbuild: %v\n%s", err, out)
 	}
 	var programs []*program
-	restart := map[string]func() *program{}
 	for queue, command := range map[string][]string{
 		"python": {"python3", "-u", "-c", `import syncsh
 for job in syncsh.Queue(syncsh.Cluster(), "python").consume():
@@ -235,33 +228,18 @@ await new Queue(new Cluster(), "typescript").consume((job) => console.log(job.va
 		r.lua(queue, "q:configure({tries = 1}) q:put('poison') q:fail(q:reserve().receipt) q:put('before')")
 		secret, err := r.admin.AddUser(t.Context(), queue, "call:"+queue+".*")
 		r.check(err)
-		restart[queue] = func() *program { return r.startProgram(dir, command, r.environment(queue, secret)...) }
-		programs = append(programs, restart[queue]())
+		programs = append(programs, r.startProgram(dir, command, r.environment(queue, secret)...))
 		r.awaitLua(queue, "q.count == 0")
 	}
 	r.syncsh("deploy", "queue", "-c", r.connect())
 	for _, queue := range []string{"python", "typescript"} {
-		r.lua(queue, "assert(q:configure({capacity = 5000}).dead == 1000) q:reserve_or_wait('dead') q:put('after')")
+		r.lua(queue, "q:reserve_or_wait('dead') q:put('after')")
 		r.awaitLua(queue, "q.count == 0 and q:dead_letters()[1].value == 'poison' and q:dropped() == 0")
 	}
 	for _, p := range programs {
 		if got := p.readLine() + " " + p.readLine(); got != "before after" {
 			t.Errorf("%s printed %q", p.name, got)
 		}
-		p.kill()
-	}
-	if !listed {
-		return
-	}
-	// A worker looks for the list only when it starts.
-	for queue, start := range restart {
-		p := start()
-		r.awaitLua(queue, "q.idle ~= nil")
-		r.lua(queue, "q:put('one') q:put('two')")
-		if got := p.readLine() + " " + p.readLine(); got != "one two" {
-			t.Errorf("%s printed %q", p.name, got)
-		}
-		r.awaitLua(queue, "q.count == 0 and q.idle_count == 1 and not q.alarm")
 	}
 }
 

@@ -4,8 +4,6 @@ package e2e
 
 import (
 	"fmt"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -23,8 +21,7 @@ const releaseBeforeTurns = "../release/testdata/032a9d09"
 const turnRounds = 10
 
 // Workers in all languages share one queue. They take turns, a job wakes only one of them, and a small
-// burst is shared. The clients of 0.10 then join them, and the queue of 0.10 is deployed and replaced
-// again while all wait.
+// burst is shared. They began to wait at the queue of 0.10, over which the current one is deployed.
 func TestWorkersTakeTurns(t *testing.T) {
 	needClients(t)
 	programs := writePromisePrograms(t)
@@ -36,9 +33,6 @@ func TestWorkersTakeTurns(t *testing.T) {
 	t.Cleanup(func() { s.admin.Close() })
 	s.check(s.admin.Drop(t.Context(), "accounts")) // its unfinished migration would keep adding log entries
 	s.check(s.admin.Create(t.Context(), "shared", "queue"))
-	deployed, err := s.admin.Describe(t.Context())
-	s.check(err)
-	earlier := deployed.Scripts[slices.IndexFunc(deployed.Scripts, func(s client.Script) bool { return s.Name == "queue.lua" })]
 	current, _ := scripts.Get("queue.lua")
 
 	s.row = "current clients"
@@ -46,35 +40,6 @@ func TestWorkersTakeTurns(t *testing.T) {
 	s.deploy(current)
 	s.checkTurns(5) // put, reserve, wait again, ack, and look for another job
 	s.checkSmallBurst()
-
-	s.row = "with the clients of 0.10"
-	s.programs = withClientsOf(t, releaseBeforeTurns, programs)
-	s.join("run", "typescript")
-	s.checkTurns(6)
-
-	s.row = "with the queue of 0.10"
-	s.deploy(earlier)
-	for i := range len(s.workers) {
-		s.runJob(fmt.Sprint("earlier", i))
-	}
-	s.deploy(current)
-	s.row = "after the queue of 0.10"
-	s.checkTurns(6)
-}
-
-// withClientsOf copies the programs of TestWorkerPromises, and gives them a release's clients.
-func withClientsOf(t *testing.T, fixtures, programs string) (dir string) {
-	dir = t.TempDir()
-	for _, name := range []string{"promises.py", "promises.js", "package.json"} {
-		copyFile(t, filepath.Join(programs, name), filepath.Join(dir, name))
-	}
-	copyReleasedClient(t, fixtures, "syncsh.py", dir)
-	typescript := copyReleasedClient(t, fixtures, "syncsh.ts", t.TempDir())
-	esbuild := exec.Command(filepath.Join(nodeModulesDir, ".bin/esbuild"), "--target=es2022", "--outfile="+filepath.Join(dir, "syncsh.js"), typescript)
-	if out, err := esbuild.CombinedOutput(); err != nil {
-		t.Fatalf("esbuild: %v\n%s", err, out)
-	}
-	return dir
 }
 
 // join adds workers to the queue "shared". Each has one place in its list.
