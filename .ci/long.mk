@@ -1,12 +1,12 @@
 # The long runs: the release check, other platforms and benchmarks. Included by the Makefile.
 
-.PHONY: release-check large memory-long upgrade-all distcheck-all thorough sim specs model mutants storage chaos outages random-outages helpers-long arch-go arch platforms bench bench-records pgo compare-check compare-tool compare overload wan million
+.PHONY: release-check large memory-long distcheck-all thorough sim specs model mutants storage chaos outages random-outages helpers-long arch-go arch platforms bench bench-records pgo compare-check compare-tool compare overload wan million
 
 ##@ Release check: the long runs
 
 # make sim includes make specs.
 release-check: ## all of this group
-	@$(STEPS) 'thorough, sim, model, mutants, storage, chaos, outages, random-outages, helpers-long, memory-long, large, upgrade-all, distcheck-all'
+	@$(STEPS) 'thorough, sim, model, mutants, storage, chaos, outages, random-outages, helpers-long, memory-long, large, upgrade UPGRADE_FROM=all, distcheck-all'
 
 memory-long: ## make memory with a tenfold overload in its slow phases too, and a sample of large calls: SAMPLE=100 SEED=1 ROWS=regexp
 	@$(call positive,SAMPLE SEED)
@@ -16,9 +16,6 @@ memory-long: ## make memory with a tenfold overload in its slow phases too, and 
 large: PATIENCE := 15m
 large: ## restart, replace, back up and undo on three busy nodes with ten million records; needs 20 GiB of memory and of disk
 	$(TEST) -count=1 -v -timeout 90m -run '^TestLarge$$' ./internal/test/e2e -large 10000000
-
-upgrade-all: ## make upgrade with every release
-	@$(MAKE) --no-print-directory upgrade TEST_TIER=release UPGRADE_FROM='$(ALL_RELEASES)'
 
 distcheck-all: ## make distcheck, go install, pip's build from a source archive, and vet for macOS
 	GOOS=darwin GOARCH=arm64 $(GO) vet ./...

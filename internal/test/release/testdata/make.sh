@@ -14,9 +14,6 @@ export SYNCSH_CONNECT=$addr SYNCSH_KEY_FILE=cluster.key
 ./syncsh node --name n1 --addr "$addr" --data data --expect 1 --history 1GB --insecure 2>log &
 ./syncsh status --wait 30s
 ./syncsh deploy $(./syncsh scripts --library | awk 'NR > 1 {print $1}')
-./syncsh generate py -o "$out/syncsh.py"
-./syncsh generate ts -o "$out/syncsh.ts"
-gzip -9nf "$out/syncsh.py" "$out/syncsh.ts"
 ./syncsh deploy "$here/probe.lua"
 ./syncsh settings session_ttl 2592000
 ./syncsh user add anna read call:counter >"$out/login"
