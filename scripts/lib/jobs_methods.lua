@@ -1,0 +1,215 @@
+-- Defines the methods that queue and pqueue have in common. Those that mention a class, such as queue.Job,
+-- are in the two scripts, because generated clients have each queue's own classes.
+---@param Queue table
+---@param jobs table from lib.jobs
+return function(Queue, jobs)
+  function Queue:init()
+    self.options = {capacity = 10000, tries = 5, dead = 10000}
+    self.dead_is_default = true                -- so it follows the capacity
+    self.ready = {}                            -- place -> job that waits, the next one first
+    self.ready_count = 0
+    self.taken = {}                            -- receipt -> job that is handed out, with due and timer
+    self.count = 0                             -- of the ready, taken and delayed jobs
+    self.dead = {}                             -- id -> job
+    self.dead_count = 0
+    self.last_id = 1                           -- the first id is 2: a table's key 1 starts its sequence
+    self.last_receipt = 1
+  end
+
+  --- Changes limits, such as {capacity = 100}, and returns all of them. A lower capacity
+  --- drops no job; surplus dead letters are dropped ten at a time, with each new one.
+  ---@param options {capacity?: integer, tries?: integer, dead?: integer, backoff?: number, backoff_max?: number}
+  ---@return {capacity: integer, tries: integer, dead: integer, backoff?: number, backoff_max?: number} options
+  function Queue.replicated:configure(options)
+    return (jobs.configure(self, options))
+  end
+
+  --- Removes one job that `list`, `details` or `find` has returned, but not its successor. Returns
+  --- false if it has moved or ended since. A worker that has the job loses its reservation.
+  ---@param state "ready"|"reserved"|"delayed"|"dead"
+  ---@param place integer|string
+  ---@param id integer
+  ---@return boolean removed
+  function Queue.replicated:remove(state, place, id)
+    return (jobs.remove(self, state, place, id))
+  end
+
+  --- Removes the first `limit` jobs in a state (default and at most 1,000), like `remove`.
+  ---@param state "ready"|"reserved"|"delayed"|"dead"
+  ---@param limit? integer
+  ---@return integer removed
+  ---@return integer left
+  function Queue.replicated:purge(state, limit)
+    local removed, left = jobs.purge(self, state, limit)
+    return removed, left
+  end
+
+  --- Hands out no more jobs, not even to `get`, until `resume`. Jobs still arrive, fall due and count as
+  --- ready, and running ones finish. Returns false if the queue was paused already. Once a worker has
+  --- used the queue, this works at a full quota too.
+  ---@return boolean changed
+  function Queue.replicated:pause()
+    return (jobs.pause(self))
+  end
+
+  --- Ends a pause, and wakes the workers. Returns false if the queue was not paused.
+  ---@return boolean changed
+  function Queue.replicated:resume()
+    return (jobs.resume(self))
+  end
+
+  --- Makes the next delayed jobs ready, if they are due. Called by a timer.
+  ---@return nil
+  function Queue.replicated:promote()
+    jobs.promote(self)
+  end
+
+  --- Removes the next job and returns its value; `default` if none is ready.
+  ---@param default? any
+  ---@return any value
+  function Queue.replicated:get(default)
+    return (jobs.get(self, default))
+  end
+
+  --- Ends the wait that `reserve_or_wait` began.
+  ---@param key string
+  ---@return nil
+  function Queue.replicated:stop_waiting(key)
+    jobs.stop_waiting(self, key)
+  end
+
+  --- Gives back a job that was not started, without using a try.
+  ---@param receipt integer
+  ---@return boolean valid
+  function Queue.replicated:release(receipt)
+    return (jobs.release(self, receipt))
+  end
+
+  --- Acknowledges and removes a job. Pass the job's `receipt`, never its `id`: that number may be
+  --- the receipt of another job.
+  ---@param receipt integer
+  ---@return boolean valid
+  function Queue.replicated:ack(receipt)
+    return (jobs.ack(self, receipt))
+  end
+
+  --- Returns a job, to be retried after `delay` seconds (default 0) or the backoff if that
+  --- is longer. After its last try it becomes a dead letter.
+  ---@param receipt integer
+  ---@param delay? number
+  ---@return boolean valid
+  function Queue.replicated:fail(receipt, delay)
+    return (jobs.fail(self, receipt, delay))
+  end
+
+  --- Records why a try is failing; call it before `fail` or `give_up`. `details` shows the first 500 bytes
+  --- until the next try, with "?" for invalid UTF-8.
+  ---@param receipt integer
+  ---@param text string
+  ---@return boolean valid
+  function Queue.replicated:explain(receipt, text)
+    return (jobs.explain(self, receipt, text))
+  end
+
+  --- Makes a job a dead letter at once.
+  ---@param receipt integer
+  ---@return boolean valid
+  function Queue.replicated:give_up(receipt)
+    return (jobs.give_up(self, receipt))
+  end
+
+  --- Delays a reserved job by up to 86,400 seconds, without using a try or the backoff.
+  ---@param receipt integer
+  ---@param delay number
+  ---@return boolean valid
+  function Queue.replicated:snooze(receipt, delay)
+    return (jobs.snooze(self, receipt, delay))
+  end
+
+  --- Extends a reservation to `seconds` from now (default 30).
+  ---@param receipt integer
+  ---@param seconds? number
+  ---@return boolean valid
+  function Queue.replicated:extend(receipt, seconds)
+    return (jobs.extend(self, receipt, seconds))
+  end
+
+  --- Takes back a job whose reservation has expired, or wakes more workers. Called by a timer.
+  ---@param receipt integer
+  ---@return nil
+  function Queue.replicated:expire(receipt)
+    jobs.expire(self, receipt)
+  end
+
+  --- Requeues a dead letter with its tries reset. Returns its new id; nil if there is no
+  --- such letter, another job has its key, or the queue is full.
+  ---@param id integer
+  ---@return integer? id
+  function Queue.replicated:revive(id)
+    return (jobs.revive(self, id))
+  end
+
+  --- Calls `revive` for `limit` dead letters after `after_id` (default and at most 1,000). `last_id` is
+  --- the `after_id` for the next call: nil after the last letter, or once the queue is full.
+  ---@param limit? integer
+  ---@param after_id? integer
+  ---@return integer revived
+  ---@return integer left
+  ---@return integer? last_id
+  function Queue.replicated:revive_all(limit, after_id)
+    local revived, left, last_id = jobs.revive_all(self, limit, after_id)
+    return revived, left, last_id
+  end
+
+  --- Discards a dead letter. Returns whether it existed.
+  ---@param id integer
+  ---@return boolean forgotten
+  function Queue.replicated:forget(id)
+    return (jobs.forget(self, id))
+  end
+
+  --- Returns the number of delayed jobs, which `qsize` and `empty` leave out.
+  ---@return integer count
+  function Queue.query:delayed()
+    return self.later_count or 0
+  end
+
+  --- Returns the numbers of ready jobs, reserved jobs and dead letters.
+  ---@return integer ready
+  ---@return integer reserved
+  ---@return integer dead
+  function Queue.query:qsize()
+    return self.ready_count, jobs.reserved_count(self), self.dead_count
+  end
+
+  --- Returns how many dead letters were dropped because of the limit `dead`.
+  ---@return integer count
+  function Queue.query:dropped()
+    return self.dropped_count or 0
+  end
+
+  --- Returns whether the queue is paused.
+  ---@return boolean
+  function Queue.query:is_paused()
+    return self.halted == true
+  end
+
+  --- Returns whether a worker is listed as waiting, and no job is ready or the queue is paused.
+  ---@param key string
+  ---@return boolean
+  function Queue.query:is_waiting(key)
+    return (jobs.is_waiting(self, key))
+  end
+
+  --- Returns whether no job is ready.
+  ---@return boolean
+  function Queue.query:empty()
+    return self.ready_count == 0
+  end
+
+  --- Returns whether `put` would fail.
+  ---@return boolean
+  function Queue.query:full()
+    return self.count >= self.options.capacity
+  end
+end
