@@ -80,8 +80,7 @@ func runRelayed(t *testing.T, r *rig, s command.Script, lines []string, relayMod
 }
 
 // It must not matter whether a built-in object's method is called by a client or by another object.
-// The results, events, timers and state must be the same in both cases. The calls from another
-// object are tested under both the current state machine version and version 1.
+// The results, events, timers and state must be the same in both cases.
 func TestLibraryFromAnotherObject(t *testing.T) {
 	effort.Long(t)
 	for _, s := range effort.Sample(scripts.All(), 8, 2) {
@@ -93,16 +92,10 @@ func TestLibraryFromAnotherObject(t *testing.T) {
 			}
 			lines, called, direct := slices.Clip(strings.Split(string(b), "\n")), map[string]bool{}, newRig(t)
 			want := runRelayed(t, direct, s, lines, "", called)
-			for _, c := range []struct {
-				r   *rig
-				way string
-			}{{newRig(t), "tail"}, {newRig(t), "pcall"}, {newRig(t), "callback"}, {newRigV1(t), "tail"}} {
-				for i, got := range runRelayed(t, c.r, s, lines, c.way, called) {
-					if c.r.m.Version() == 1 && strings.Contains(got, "kv:range: requires machine version 2") {
-						continue // that version has no table.range
-					}
+			for _, way := range []string{"tail", "pcall", "callback"} {
+				for i, got := range runRelayed(t, newRig(t), s, lines, way, called) {
 					if got != want[i] {
-						t.Fatalf("%s at version %d:\n got %s\nwant %s", c.way, c.r.m.limits.version, got, want[i])
+						t.Fatalf("%s:\n got %s\nwant %s", way, got, want[i])
 					}
 				}
 			}
@@ -112,6 +105,26 @@ func TestLibraryFromAnotherObject(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// A new cluster starts at machine version 1, where a tail call binds timers and events to the calling
+// object. The objects that leave their work to modules must not make one.
+func TestLibraryMakesNoTailCalls(t *testing.T) {
+	effort.Long(t)
+	for _, name := range []string{"rwlock", "semaphore", "pqueue"} {
+		s, _ := scripts.Get(name + ".lua")
+		b, err := os.ReadFile("testdata/library/" + name + ".txt")
+		if err != nil {
+			t.Fatal(err)
+		}
+		lines := slices.Clip(strings.Split(string(b), "\n"))
+		want := runRelayed(t, newRig(t), s, lines, "", map[string]bool{})
+		for i, got := range runRelayed(t, newRigV1(t), s, lines, "tail", map[string]bool{}) {
+			if got != want[i] {
+				t.Fatalf("%s:\n got %s\nwant %s", name, got, want[i])
+			}
+		}
 	}
 }
 

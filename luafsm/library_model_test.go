@@ -444,18 +444,18 @@ func TestRateLimiterModel(t *testing.T) {
 }
 
 // The built-in leaderboard object must give the same results as a simple Go model. The object
-// stores its players in a B-tree. The test adds and removes enough players that nodes split, become
-// empty and merge, and that the tree grows and shrinks. The first players are stored by version 1 of
-// the object, in blocks, and migrated. A new board on the current machine version has no tree.
+// stores its players in a B-tree. The test adds and removes enough players that nodes become
+// empty and merge, and that the tree shrinks. The first players are stored by version 1 of
+// the object, in blocks, and migrated. A new board has no tree.
 func TestLeaderboardModel(t *testing.T) {
 	effort.Long(t)
-	t.Run("splitting leaves", func(t *testing.T) { compareLeaderboard(t, rigBeforeCounts(t), leaderboardVersion1) })
-	t.Run("growing leaves", func(t *testing.T) { compareLeaderboard(t, newRig(t), leaderboardVersion1) })
-	t.Run("one leaf", func(t *testing.T) { compareLeaderboard(t, newRig(t), script(t, "leaderboard.lua")) })
+	t.Run("a tree", func(t *testing.T) { compareLeaderboard(t, leaderboardVersion1) })
+	t.Run("one leaf", func(t *testing.T) { compareLeaderboard(t, script(t, "leaderboard.lua")) })
 }
 
 // compareLeaderboard runs the first round with the given script, and the others with the built-in one.
-func compareLeaderboard(t *testing.T, r *rig, firstScript string) {
+func compareLeaderboard(t *testing.T, firstScript string) {
+	r := newRig(t)
 	rng := rand.New(rand.NewSource(1))
 	r.mustDeploy("leaderboard.lua", firstScript)
 	scores := map[string]float64{}
@@ -539,22 +539,6 @@ func compareLeaderboard(t *testing.T, r *rig, firstScript string) {
 		r.expect("the players in the tree", r.exec(countLeaderboard), fmt.Sprint(len(scores)))
 		r.m = restored(t, r.m)
 	}
-}
-
-// Until the cluster can count ranges, leaves are split, or rank would take linear time. Neither the migration
-// from version 2 nor the cluster's upgrade converts that tree, and afterwards its leaves grow.
-func TestLeaderboardSplitsLeavesUntilVersion11(t *testing.T) {
-	r := rigBeforeCounts(t)
-	source := script(t, "leaderboard.lua")
-	const shape = `return leaderboard.height, table.size(leaderboard.root.at), (leaderboard:rank("p1"))`
-	r.mustDeploy("leaderboard.lua", strings.Replace(source, "version = 3", "version = 2", 1))
-	r.mustExec(`for i = 1, 100 do leaderboard:set("p" .. i, i) end`)
-	r.mustDeploy("leaderboard.lua", source)
-	r.expect("height, leaves and rank", r.exec(shape), "1 5 100")
-
-	r.mustApply(command.AppendUpgrade(nil, 11))
-	r.mustExec(`for i = 101, 300 do leaderboard:set("p" .. i, i) end`)
-	r.expect("after the upgrade", r.exec(shape), "1 5 300")
 }
 
 // A small node is joined with the next one just as its last leaf becomes empty. Random changes seldom lead

@@ -12,23 +12,11 @@ local errors = {}
 local text_most = 500                        -- bytes
 local stamped_most = 20                      -- dead letters; their times take less room than one reservation
 
--- Returns bytes above 127 if they are one UTF-8 character, and otherwise "?". Machine version 1 has no
--- module utf8.
+-- Returns bytes above 127 if they are one UTF-8 character, and otherwise "?".
 ---@param bytes string
 ---@return string
 local function character(bytes)
-  local first, second = bytes:byte(1, 2)
-  local length = (first < 0xE0 and 2) or (first < 0xF0 and 3) or 4
-  if first < 0xC2 or first > 0xF4 or #bytes ~= length then
-    return "?"
-  end
-  local overlong = (first == 0xE0 and second < 0xA0) or (first == 0xF0 and second < 0x90)
-  local surrogate = first == 0xED and second > 0x9F
-  local beyond_unicode = first == 0xF4 and second > 0x8F
-  if overlong or surrogate or beyond_unicode then
-    return "?"
-  end
-  return bytes
+  return require("utf8").len(bytes) == 1 and bytes or "?"
 end
 
 -- Returns the part of a text that a queue keeps, as valid UTF-8. Clients would get anything else as bytes.

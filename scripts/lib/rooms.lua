@@ -1,8 +1,8 @@
 -- What rwlock and semaphore share: locks with several holders and a line of waiters.
 -- self.rooms[name] is {holders, count, writer, line, last} while the lock is in use.
 --
--- Methods put their calls in parentheses: at machine version 1, after a tail call, `after`
--- and `emit` would bind to the calling object.
+-- Methods put their calls in parentheses. A new cluster starts at machine version 1, where
+-- `after` and `emit` would bind to the calling object after a tail call.
 local line = require("lib.line")
 local ids = require("lib.ids")
 

@@ -21,8 +21,7 @@ return function(wait, start_watch, leave)
     end
   end
   local system = rawget(_G, "os")            -- the playground lacks it
-  local register = type(system) == "table" and rawget(system, "on_interrupt") -- and so do clients before 0.9
-  local handler = register and register(function()
+  local handler = type(system) == "table" and system.on_interrupt(function()
     stop_watch()
     leave()
   end)

@@ -33,10 +33,10 @@ func TestDeployKeepsObjectsWithComputedNames(t *testing.T) {
 	dir := writeProject(t, map[string]string{
 		"shop.lua":      `local S = object "shop" function S.replicated:order() return 0 end`,
 		"next/shop.lua": `local S = object "shop" function S.replicated:order() return counter:inc() end`,
-		"next/lib/tally.lua": `local tables = require("lib.tables")
+		"next/lib/tally.lua": `local line = require("lib.line")
 return function(name)
   local T = object(name)
-  function T.replicated:inc() return 42 + tables.size({}) end
+  function T.replicated:inc() return line.most and 42 end
 end`,
 		"next/made.lua":      `require("lib.tally")("counter")`,
 		"next/prototype.lua": `local T = object "tally" function T.replicated:inc() return 42 end`,

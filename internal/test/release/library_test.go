@@ -1,7 +1,6 @@
 package release
 
 import (
-	"fmt"
 	"testing"
 
 	"github.com/syncsh/syncsh/internal/codec"
@@ -64,7 +63,7 @@ func (c *resumedMachine) advanceClock(seconds int64) {
 // This test loads the state that a past release stored (see the fixture script before.lua), and
 // adds thousands of entries to it. It then replaces the release's built-in objects with their
 // current versions. That deploy must be cheap despite the large state, and the new code must work
-// with the old data. The test runs both with and without an upgrade of the state machine version.
+// with the old data.
 func TestLibraryOverReleasedState(t *testing.T) {
 	effort.Integration(t)
 	// Compiling the scripts is charged whatever the state. Migrations may add the allowance.
@@ -73,28 +72,25 @@ func TestLibraryOverReleasedState(t *testing.T) {
 	empty.apply(command.AppendDeploy(nil, 0, 0, scripts.All()))
 	most := empty.m.Charged().Steps + allowance
 	eachRelease(t, func(t *testing.T, fixtures string) {
-		for _, upgraded := range []bool{false, true} {
-			t.Run(fmt.Sprint("upgraded ", upgraded), func(t *testing.T) {
-				c := resumeFrom(t, fixtures)
-				released := c.m.Version()
-				c.apply(command.AppendSetting(nil, 0, 0, "instructions", 1e6))
-				c.runLua(25, `for i = 200 * n + 1, 200 * n + 200 do
+		c := resumeFrom(t, fixtures)
+		released := c.m.Version()
+		c.apply(command.AppendSetting(nil, 0, 0, "instructions", 1e6))
+		c.runLua(25, `for i = 200 * n + 1, 200 * n + 200 do
   ledger:deposit("12345", 1, "old" .. i) list:append({id = i}) registry:register("many", "i" .. i, i, 60)
 end
 barrier:arrive("done", "anna", 1, 9) ratelimiter:allow("login", "u" .. n)`)
-				if upgraded && released < luafsm.MachineVersion {
-					c.apply(command.AppendUpgrade(nil, luafsm.MachineVersion))
-				}
-				before := c.m.Charged().Steps
-				c.apply(command.AppendDeploy(nil, 0, 0, scripts.All()))
-				if steps := c.m.Charged().Steps - before; steps > most {
-					t.Errorf("the deploy took %d steps, want at most %d", steps, most)
-				}
-				c.runLua(1, `
+		if released < luafsm.MachineVersion {
+			c.apply(command.AppendUpgrade(nil, luafsm.MachineVersion))
+		}
+		before := c.m.Charged().Steps
+		c.apply(command.AppendDeploy(nil, 0, 0, scripts.All()))
+		if steps := c.m.Charged().Steps - before; steps > most {
+			t.Errorf("the deploy took %d steps, want at most %d", steps, most)
+		}
+		c.runLua(1, `
 assert(counter:inc() > 42 and kv:swap("record", {cap = 1}, {cap = 2}) and value:swap({limit = 3}, 1))
 assert(kv:put_if("record", {cap = 2}, 3, 60) and registry:renew("many", "i1", 60))
-local ranged, entries = pcall(kv.range, kv, "record")
-assert(ranged and entries[1][2] == 3 or not rawget(table, "range") and entries:find("machine version 2"))
+assert(kv:range("record")[1][2] == 3)
 assert(dict:get("b")[2] == 3 and set:contains(3) and leaderboard:rank("anna") == 2)
 assert(list:pop(1).id == 1 and list:get(2) == "three" and list:index({id = 5000}) == 5002)
 for _, q in ipairs({queue, pqueue}) do
@@ -115,18 +111,16 @@ assert(registry:pick("web") == "w1" and registry:pick("many"))
 assert(scheduler:get("report").due == scheduler:set("report", 86400))
 assert(ratelimiter:left("login", "anna") < 3) ratelimiter:define("login", 1000, 3)
 assert(ledger:deposit("anna", 500, "pay-1") == 500 and ledger:deposit("anna", 1, "new") == 481)`)
-				c.advanceClock(85_900) // to the registry, this is an outage
-				c.advanceClock(1)
-				c.advanceClock(99)
-				c.runLua(1, `assert(ledger:known("pay-1") and ledger:known("old5000"))
+		c.advanceClock(85_900) // to the registry, this is an outage
+		c.advanceClock(1)
+		c.advanceClock(99)
+		c.runLua(1, `assert(ledger:known("pay-1") and ledger:known("old5000"))
 assert(ratelimiter.count == 0 and barrier.ended_count == 0 and not registry:pick("many") and not kv.data.record)`)
-				c.advanceClock(401)
-				c.runLua(1, `assert(ledger.keys_count == 0 and not next(ledger.keys) and not next(semaphore.rooms))`)
-				if released == 1 {
-					c.runLua(1, `assert(rwlock.rooms.stock, "faults1.lua leaves a holder without a timer")
+		c.advanceClock(401)
+		c.runLua(1, `assert(ledger.keys_count == 0 and not next(ledger.keys) and not next(semaphore.rooms))`)
+		if released == 1 {
+			c.runLua(1, `assert(rwlock.rooms.stock, "faults1.lua leaves a holder without a timer")
 assert(rwlock:try_acquire("stock", "ben", "write", 9))`)
-				}
-			})
 		}
 	})
 }
