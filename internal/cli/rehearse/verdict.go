@@ -9,7 +9,6 @@ import (
 
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/diag"
-	"github.com/syncsh/syncsh/internal/lua/lint"
 	"github.com/syncsh/syncsh/internal/server/history"
 	"github.com/syncsh/syncsh/luafsm"
 )
@@ -101,8 +100,7 @@ func migrationDiagnostics(r *history.Rehearsal) (list []diag.Diagnostic) {
 		}
 		add(path[:strings.IndexAny(path+".", ".[")], diag.New(diag.UnmigratedField, "%s", text))
 	}
-	// The collector drops that of the first step, which is in the report.
-	return append(list, lint.IgnoredResults(g.GivenUp)...)
+	return list
 }
 
 // lossDiagnostic describes a loss. Without the replay as a witness it is only a warning, because the rows

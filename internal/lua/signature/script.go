@@ -63,6 +63,7 @@ func (r *run) typeParameters() map[string]Type {
 type declaration struct {
 	*annotation
 	script  *script
+	run     *run
 	members []*annotation // @field
 }
 
@@ -130,7 +131,7 @@ func (p *project) declare(s *script, r *run) {
 	for i := range r.annotations {
 		switch a := &r.annotations[i]; {
 		case a.name != "":
-			d := &declaration{annotation: a, script: s}
+			d := &declaration{annotation: a, script: s, run: r}
 			p.declared[a.name], p.names[s.index] = append(p.declared[a.name], d), append(p.names[s.index], a.name)
 			class = nil
 			if a.tag == "class" {
