@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/aws/aws-sdk-go-v2/config"
 )
 
 // A store is trusted even if an editor has saved the CA bundle with a byte order mark.
@@ -18,7 +20,7 @@ func TestBundleWithByteOrderMark(t *testing.T) {
 	if err := os.WriteFile(bundle, append([]byte("\ufeff"), cert...), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	transport, err := newTransport(true, bundle)
+	transport, err := newTransport(true, settings{env: config.EnvConfig{CustomCABundle: bundle}})
 	if err != nil {
 		t.Fatal(err)
 	}

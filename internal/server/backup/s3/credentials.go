@@ -1,24 +1,33 @@
 package s3
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"slices"
-	"strconv"
-	"strings"
+	"net/http"
+	"os/exec"
+	"reflect"
+	"sync/atomic"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/aws"
+	awshttp "github.com/aws/aws-sdk-go-v2/aws/transport/http"
+	"github.com/aws/aws-sdk-go-v2/config"
+	"github.com/aws/aws-sdk-go-v2/credentials/ec2rolecreds"
+	"github.com/aws/aws-sdk-go-v2/credentials/processcreds"
+	"github.com/aws/aws-sdk-go-v2/credentials/stscreds"
+	"github.com/aws/aws-sdk-go-v2/feature/ec2/imds"
+	"github.com/aws/aws-sdk-go-v2/service/sts"
+	"github.com/aws/smithy-go/logging"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 )
 
 // retrieveTimeout bounds one attempt to get credentials, including any credential_process.
 const retrieveTimeout = 5 * time.Minute
 
-// provider gets credentials from the single source that the configuration selects. A
-// provider chain would hide that source's errors and send anonymous requests.
+// provider gives minio-go the credentials that AWS's library finds.
 //
 // It reads the files again whenever the credentials have expired, and for every request if
 // they have no expiry time, so that keys can be rotated while a node runs. Errors in the
@@ -26,7 +35,15 @@ const retrieveTimeout = 5 * time.Minute
 type provider struct {
 	credentials.Expiry
 	endpoint string // the configured S3 endpoint when the store was opened
-	process  credentialProcess
+
+	// A credential_process may be slow, or prompt for a password, so it must not run for every request.
+	fromProcess atomic.Pointer[lastingKeys]
+}
+
+// lastingKeys are credentials without an expiry time, and the profile that led to them.
+type lastingKeys struct {
+	profile config.SharedConfig
+	value   credentials.Value
 }
 
 func (p *provider) Retrieve() (credentials.Value, error) {
@@ -34,141 +51,132 @@ func (p *provider) Retrieve() (credentials.Value, error) {
 }
 
 func (p *provider) RetrieveWithCredContext(given *credentials.CredContext) (credentials.Value, error) {
-	shared, selected, err := selectProfile()
+	ctx, cancel := context.WithTimeout(cmp.Or(given.Context, context.Background()), retrieveTimeout)
+	defer cancel()
+	s, err := loadSettings(ctx)
 	if err != nil {
 		return credentials.Value{}, err
 	}
-	if selected.endpoint("s3") != p.endpoint {
-		return credentials.Value{}, fmt.Errorf("the endpoint of the AWS profile %q has changed; restart to use it", selected.name)
+	if s.endpoint() != p.endpoint {
+		return credentials.Value{}, errors.New("the endpoint of the AWS profile has changed; restart to use it")
 	}
-	ctx, cancel := context.WithTimeout(cmp.Or(given.Context, context.Background()), retrieveTimeout)
-	defer cancel()
-	r := resolver{shared, selected, &p.process, &credentials.CredContext{Client: given.Client, Endpoint: given.Endpoint, Context: ctx}}
-	v, err := r.find()
-	if err == nil && !v.Expiration.IsZero() {
-		p.SetExpiration(v.Expiration, credentials.DefaultExpiryWindow)
+	if last := p.fromProcess.Load(); last != nil && reflect.DeepEqual(last.profile, s.profile) {
+		return last.value, nil
 	}
-	return v, err
-}
-
-// resolver makes one attempt to get credentials.
-type resolver struct {
-	shared   sharedConfig
-	selected profile
-	process  *credentialProcess
-	cc       *credentials.CredContext
-}
-
-func (r resolver) find() (credentials.Value, error) {
-	named := profileFromEnv() != ""
-	platformRole := cmp.Or(os.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE"), os.Getenv("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"), os.Getenv("AWS_CONTAINER_CREDENTIALS_FULL_URI")) != ""
+	found, err := s.credentials(ctx)
+	if err != nil {
+		return credentials.Value{}, err
+	}
+	v := credentials.Value{AccessKeyID: found.AccessKeyID, SecretAccessKey: found.SecretAccessKey, SessionToken: found.SessionToken}
 	switch {
-	case os.Getenv("AWS_ACCESS_KEY_ID") != "":
-		v, err := new(credentials.EnvAWS).RetrieveWithCredContext(r.cc)
-		if v.SecretAccessKey == "" {
-			err = errors.New("AWS_ACCESS_KEY_ID is set, but AWS_SECRET_ACCESS_KEY is not")
-		}
-		return v, err
-	case named && r.selected.hasCredentials():
-		return r.ofProfile(r.selected, nil)
-	case platformRole:
-		return new(credentials.IAM).RetrieveWithCredContext(r.cc)
-	case r.selected.hasCredentials() || isTrue("AWS_EC2_METADATA_DISABLED"):
-		return r.ofProfile(r.selected, nil)
-	case named:
-		return new(credentials.IAM).RetrieveWithCredContext(r.cc)
+	case !found.HasKeys():
+		v.SignerType = credentials.SignatureAnonymous
+	case found.CanExpire:
+		p.SetExpiration(found.Expires, credentials.DefaultExpiryWindow)
+	case found.Source == processcreds.ProviderName:
+		p.fromProcess.Store(&lastingKeys{s.profile, v})
 	}
-	// Nothing is configured. Without an instance role, requests are anonymous.
-	return (&credentials.Chain{Providers: []credentials.Provider{&credentials.IAM{}}}).RetrieveWithCredContext(r.cc)
+	return v, nil
 }
 
-func (s settings) hasKeys() bool {
-	return s["aws_access_key_id"] != "" || s["aws_secret_access_key"] != ""
+// forgetOnRejection is a transport that makes a credential_process run again once a request has
+// been rejected. A node would otherwise need a restart after its keys were rotated.
+type forgetOnRejection struct {
+	http.RoundTripper
+	provider *provider
 }
 
-func (s settings) hasSSO() bool { return s["sso_role_name"] != "" || s["sso_account_id"] != "" }
-
-func (s settings) hasCredentials() bool {
-	return s.hasKeys() || s.hasSSO() || cmp.Or(s["role_arn"], s["credential_process"], s["sso_session"], s["sso_start_url"]) != ""
+func (t forgetOnRejection) RoundTrip(request *http.Request) (*http.Response, error) {
+	response, err := t.RoundTripper.RoundTrip(request)
+	if err != nil {
+		return nil, err
+	}
+	switch response.StatusCode {
+	case http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden: // S3 reports ExpiredToken with 400
+		t.provider.fromProcess.Store(nil)
+	}
+	return response, nil
 }
 
-// ofProfile returns a profile's credentials, in the AWS CLI's order of precedence. via lists
-// the profiles whose source_profile led here.
-func (r resolver) ofProfile(p profile, via []string) (v credentials.Value, err error) {
-	switch {
-	case p.settings["role_arn"] != "" && (len(via) == 0 || !p.hasKeys()):
-		return r.assumeRole(p, via)
-	case p.hasSSO():
-		v, err = r.fromSSO(p)
-	case p.inCredentials.hasKeys():
-		v, err = p.inCredentials.keys()
-	case p.settings["credential_process"] != "":
-		v, err = r.process.credentials(r.cc.Context, p.settings["credential_process"])
-	case p.inConfig.hasKeys():
-		v, err = p.inConfig.keys()
-	default:
-		return v, fmt.Errorf("no AWS credentials in the environment or the profile %q", p.name)
+// credentials returns those of the first source that is configured. They are empty if nothing is,
+// and there is no instance role.
+func (s settings) credentials(ctx context.Context) (aws.Credentials, error) {
+	if s.env.Credentials.HasKeys() {
+		return s.env.Credentials, nil
+	}
+	loaded, err := config.LoadDefaultConfig(ctx, s.loadOptions)
+	if errors.Is(err, config.AssumeRoleTokenProviderNotSetError{}) {
+		err = fmt.Errorf("mfa_serial is not supported; use a profile with 'credential_process = aws configure export-credentials --profile %s'", s.profile.Profile)
 	}
 	if err != nil {
-		return v, fmt.Errorf("AWS profile %q: %w", p.name, err)
+		return aws.Credentials{}, fmt.Errorf("AWS credentials: %w", err)
 	}
-	v.SignerType = credentials.SignatureV4
-	return v, nil
-}
-
-func (s settings) keys() (credentials.Value, error) {
-	v := credentials.Value{
-		AccessKeyID: s["aws_access_key_id"], SecretAccessKey: s["aws_secret_access_key"],
-		SessionToken: cmp.Or(s["aws_security_token"], s["aws_session_token"]),
-	}
-	if v.AccessKeyID == "" || v.SecretAccessKey == "" {
-		return v, errors.New("aws_access_key_id and aws_secret_access_key must both be set, in the same file")
-	}
-	return v, nil
-}
-
-// assumeRole gets the credentials of a profile's role from STS.
-func (r resolver) assumeRole(p profile, via []string) (v credentials.Value, err error) {
-	s := p.settings
-	if s["source_profile"] == "" || s["mfa_serial"] != "" || slices.Contains(via, p.name) {
-		return v, fmt.Errorf("AWS profile %q: role_arn requires a source_profile with credentials and can't be used with mfa_serial; "+
-			"otherwise use a profile with 'credential_process = aws configure export-credentials --profile %s'", p.name, p.name)
-	}
-	source, err := r.shared.profile(s["source_profile"])
+	found, err := loaded.Credentials.Retrieve(ctx)
 	if err == nil {
-		v, err = r.ofProfile(source, append(via, p.name))
+		return found, nil
 	}
-	if err == nil {
-		region := cmp.Or(regionFromEnv(), r.selected.settings["region"], "us-east-1")
-		role := credentials.STSAssumeRole{
-			STSEndpoint: cmp.Or(r.selected.endpoint("sts"), serviceURL("sts", region)),
-			Options: credentials.STSAssumeRoleOptions{
-				AccessKey: v.AccessKeyID, SecretKey: v.SecretAccessKey, SessionToken: v.SessionToken,
-				Location: region, RoleARN: s["role_arn"], RoleSessionName: cmp.Or(s["role_session_name"], "syncsh"), ExternalID: s["external_id"],
-			},
+	if aws.IsCredentialsProvider(loaded.Credentials, &ec2rolecreds.Provider{}) {
+		if s.env.SharedConfigProfile == "" && s.env.EC2IMDSClientEnableState != imds.ClientDisabled {
+			return aws.Credentials{}, nil
 		}
-		role.Options.DurationSeconds, _ = strconv.Atoi(s["duration_seconds"]) // 0 selects the default
-		v, err = role.RetrieveWithCredContext(r.cc)
+		return found, fmt.Errorf("no AWS credentials in the environment or the profile %q: %w", s.profileName(), err)
 	}
-	if err != nil {
-		return v, fmt.Errorf("assume role %s: %w", s["role_arn"], err)
+	if _, ok := errors.AsType[*processcreds.ProviderError](err); ok {
+		return found, processError(err)
 	}
-	return v, nil
+	return found, fmt.Errorf("AWS credentials: %w", err)
 }
 
-// partitionDomains maps region prefixes to their domains, where those aren't amazonaws.com.
-var partitionDomains = map[string]string{
-	"cn-": "amazonaws.com.cn", "eusc-": "amazonaws.eu", "eu-isoe-": "cloud.adc-e.uk",
-	"us-iso-": "c2s.ic.gov", "us-isob-": "sc2s.sgov.gov", "us-isof-": "csp.hci.ic.gov",
+// processError replaces the library's error about a credential_process, which may quote the secrets
+// that the process printed.
+func processError(err error) error {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
+		return fmt.Errorf("credential_process: %w", exit)
+	}
+	if start, ok := errors.AsType[*exec.Error](err); ok {
+		return fmt.Errorf("credential_process: %w", start)
+	}
+	return errors.New("credential_process: expected JSON with Version 1, AccessKeyId and SecretAccessKey, and any Expiration in RFC 3339 format")
 }
 
-// serviceURL returns Amazon's endpoint for a service in a region.
-func serviceURL(service, region string) string {
-	domain := "amazonaws.com"
-	for prefix, other := range partitionDomains {
-		if strings.HasPrefix(region, prefix) {
-			domain = other
-		}
+// loadOptions sets the options with which the library selects a source of credentials.
+func (s settings) loadOptions(o *config.LoadOptions) error {
+	o.SharedConfigFiles = []string{s.configFile()}
+	o.SharedCredentialsFiles = []string{s.credentialsFile()}
+	// In the manual's order, a named profile comes before a role of EKS or ECS, and the default profile
+	// after it. The library would put a web identity before both profiles, and a container's role after both.
+	switch named := s.env.SharedConfigProfile; {
+	case named != "" && s.profileHasCredentials():
+		o.SharedConfigProfile = named
+	case named == "" && s.env.WebIdentityTokenFilePath == "" && cmp.Or(s.env.ContainerCredentialsRelativePath, s.env.ContainerCredentialsEndpoint) != "":
+		o.SharedConfigFiles = []string{}
+		o.SharedCredentialsFiles = []string{}
 	}
-	return "https://" + service + "." + region + "." + domain
+	pem, err := s.caBundle()
+	if pem != nil {
+		o.CustomCABundle = bytes.NewReader(pem)
+	}
+	o.DefaultRegion = "us-east-1"
+	o.Logger = logging.Nop{}
+	o.HTTPClient = awshttp.NewBuildableClient().WithTransportOptions(func(t *http.Transport) {
+		t.DisableKeepAlives = true // a stopped node must not leak goroutines
+	})
+	o.ProcessCredentialOptions = func(o *processcreds.Options) { o.Timeout = retrieveTimeout }
+	o.AssumeRoleCredentialOptions = s.roleOptions
+	return err
+}
+
+func (s settings) profileHasCredentials() bool {
+	p := s.profile
+	return p.Credentials.HasKeys() || cmp.Or(p.RoleARN, p.CredentialProcess, p.SSOSessionName, p.SSOStartURL, p.SSOAccountID, p.LoginSession) != ""
+}
+
+// roleOptions sets the options for a profile's role. As in the AWS CLI, the general endpoint applies
+// to it, because another S3 service has roles of its own.
+func (s settings) roleOptions(o *stscreds.AssumeRoleOptions) {
+	o.RoleSessionName = cmp.Or(o.RoleSessionName, "syncsh")
+	general := cmp.Or(s.env.BaseEndpoint, s.profile.BaseEndpoint)
+	if client, ok := o.Client.(*sts.Client); ok && client.Options().BaseEndpoint == nil && general != "" {
+		o.Client = sts.New(client.Options(), func(o *sts.Options) { o.BaseEndpoint = &general })
+	}
 }

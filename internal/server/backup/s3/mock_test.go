@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/config"
+
 	"github.com/syncsh/syncsh/internal/test/effort"
 )
 
@@ -25,7 +27,8 @@ const listing = `<ListBucketResult><Contents><Key>a.snap</Key></Contents></ListB
 func setAWSConfig(t *testing.T, config, credentials string, variables ...string) {
 	for _, v := range os.Environ() {
 		if name, _, _ := strings.Cut(v, "="); strings.HasPrefix(name, "AWS_") || strings.HasPrefix(name, "SYNCSH_S3_") {
-			t.Setenv(name, "")
+			t.Setenv(name, "") // restores it afterwards
+			os.Unsetenv(name)
 		}
 	}
 	for name, text := range map[string]string{"AWS_CONFIG_FILE": config, "AWS_SHARED_CREDENTIALS_FILE": credentials} {
@@ -70,7 +73,7 @@ func TestProfiles(t *testing.T) {
 			return
 		}
 		fmt.Fprintf(w, `<AssumeRoleResponse xmlns="https://sts.amazonaws.com/doc/2011-06-15/"><AssumeRoleResult><Credentials><AccessKeyId>as-%s</AccessKeyId>
-			<SecretAccessKey>s</SecretAccessKey><Expiration>2100-01-01T00:00:00Z</Expiration></Credentials></AssumeRoleResult></AssumeRoleResponse>`, role)
+			<SecretAccessKey>s</SecretAccessKey><SessionToken>t</SessionToken><Expiration>2100-01-01T00:00:00Z</Expiration></Credentials></AssumeRoleResult></AssumeRoleResponse>`, role)
 	}))
 	defer mock.Close()
 	config := strings.NewReplacer("SERVICE", "region = mars-1\nendpoint_url = "+mock.URL, "URL", mock.URL).Replace(`
@@ -95,10 +98,6 @@ source_profile = role
 SERVICE
 role_arn = own
 source_profile = self
-[profile loop]
-SERVICE
-role_arn = own
-source_profile = loop
 [profile mfa]
 SERVICE
 role_arn = own
@@ -118,8 +117,7 @@ SERVICE
 		"AWS_PROFILE=role":   "sts default-key mars-1 writer 7; s3 as-writer mars-1",
 		"AWS_PROFILE=chain":  "sts default-key mars-1 writer 7; sts as-writer mars-1 admin; s3 as-admin mars-1",
 		"AWS_PROFILE=self":   "sts self-key mars-1 own; s3 as-own mars-1",
-		"AWS_PROFILE=loop":   `assume role own: AWS profile "loop": role_arn requires`,
-		"AWS_PROFILE=mfa":    `AWS profile "mfa": role_arn requires`,
+		"AWS_PROFILE=mfa":    "AWS credentials: mfa_serial is not supported",
 		"AWS_PROFILE=empty":  "no AWS credentials",
 		"AWS_PROFILE=role AWS_ACCESS_KEY_ID=env AWS_SECRET_ACCESS_KEY=s": "s3 env mars-1",
 	} {
@@ -141,7 +139,7 @@ SERVICE
 func TestBucketRegion(t *testing.T) {
 	setAWSConfig(t, "", "")
 	for region, want := range map[string]string{"eu-west-1": "", "cn-north-1": "cn-north-1", "us-gov-west-1": "us-gov-west-1"} {
-		if got := (settings{"region": region}).bucketRegion(); got != want {
+		if got := (settings{profile: config.SharedConfig{Region: region}}).bucketRegion(); got != want {
 			t.Errorf("%s: %q", region, got)
 		}
 	}

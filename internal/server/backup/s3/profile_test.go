@@ -1,7 +1,6 @@
 package s3
 
 import (
-	"crypto/sha1"
 	"fmt"
 	"io"
 	"net/http"
@@ -9,12 +8,9 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
-
-	"github.com/minio/minio-go/v7/pkg/credentials"
 )
 
 // TestMain routes every HTTP request for a non-loopback host to a local proxy, which refuses the
@@ -39,25 +35,14 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// fakeSSOPortal is a fake AWS single sign-on portal. It is an HTTP transport that responds by
-// itself, without making a connection.
-type fakeSSOPortal struct{}
-
-func (fakeSSOPortal) RoundTrip(r *http.Request) (*http.Response, error) {
-	body := fmt.Sprintf(`{"roleCredentials":{"accessKeyId":"%s","secretAccessKey":"%s","expiration":4102444800000}}`,
-		strings.ReplaceAll(r.URL.String(), "https://", ""), r.Header.Get("x-amz-sso_bearer_token"))
-	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(body))}, nil
-}
-
 // resolveConfig returns the endpoint and the credentials that a request would use, or the error.
-// It makes no connection.
+// It makes no request to S3.
 func resolveConfig() string {
 	client, err := newClient()
 	if err != nil {
 		return err.Error()
 	}
-	_, p, _ := selectProfile()
-	v, err := (&provider{endpoint: p.endpoint("s3")}).RetrieveWithCredContext(&credentials.CredContext{Client: &http.Client{Transport: fakeSSOPortal{}}})
+	v, err := client.GetCreds()
 	if err != nil {
 		return err.Error()
 	}
@@ -74,46 +59,30 @@ func TestProfileFiles(t *testing.T) {
 	for name, c := range map[string]struct{ config, credentials, variables, want string }{
 		"a dot does not inherit": {"[profile shop.prod]\n" + local, "[shop]\n" + keys, "AWS_PROFILE=shop.prod", `no AWS credentials in the environment or the profile "shop.prod"`},
 		"nor its endpoint":       {"[profile shop]\n" + local, "[shop.prod]\n" + keys, "AWS_PROFILE=shop.prod", "s3.amazonaws.com id secret"},
-		"punctuation in secret":  {"[default]\n" + local, "[default]\naws_access_key_id=id\naws_secret_access_key=a#b;c #d=%(e)s\\\n", "", `127.0.0.1:1 id a#b;c #d=%(e)s\`},
-		"quoted name":            {"[profile  'my shop']\n" + local + keys, "", "AWS_PROFILE=my_shop", usual},
-		"case and colons":        {"[default]\nEndpoint_URL: http://127.0.0.1:1\n" + keys, "", "", usual},
-		"BOM, CR, comments":      {"\ufeff# a\r[default] ; b\r ; c\rendpoint_url = http://127.0.0.1:1 # d\r", "[default]\n" + keys, "", usual},
-		"quoted values":          {"[default]\n" + local + "aws_access_key_id = 'id'\naws_secret_access_key = \"secret\"\n", "", "", usual},
-		"indentation":            {"[default]\n region = x\n   " + local + keys, "", "", usual},
-		"nested settings":        {"[default]\ns3 =\n  endpoint_url = http://127.0.0.1:1\n\n  aws_access_key_id = no\n" + keys, "", "", usual},
-		"DEFAULT section":        {"[DEFAULT]\n" + local + "[profile a]\n" + keys, "", "AWS_DEFAULT_PROFILE=a", usual},
-		"keys from one file":     {"[default]\n" + local + keys + "aws_session_token = stale\n", "[default]\n" + keys, "", usual},
-		"half of the keys":       {"[default]\n" + local, "[default]\naws_access_key_id = id\n", "", "must both be set"},
+		"punctuation in secret":  {"[default]\n" + local, "[default]\naws_access_key_id=id\naws_secret_access_key=a#b;c=%(e)s\\\n", "", `127.0.0.1:1 id a#b;c=%(e)s\`},
+		"the other variable":     {"[profile a]\n" + local + keys, "", "AWS_DEFAULT_PROFILE=a", usual},
+		"endpoint beside keys":   {"[default]\nregion = x\n", "[default]\n" + local + keys, "", usual},
+		"variable over services": {"[default]\nservices = a\n" + keys + "[services a]\ns3 =\n  endpoint_url = http://127.0.0.1:2\n", "", "AWS_ENDPOINT_URL=http://127.0.0.1:1", usual},
+		"a role of itself":       {"[profile a]\nrole_arn = own\nsource_profile = a\n", "", "AWS_PROFILE=a", "failed to load assume role own, of profile a"},
+		"half of the keys":       {"[default]\n" + local, "[default]\naws_access_key_id = id\n", "", "partial credentials"},
 		"half of the variables":  {"[default]\n" + local + keys, "", "AWS_ACCESS_KEY_ID=env", "AWS_SECRET_ACCESS_KEY is not"},
 
 		// Each of these mistakes must be an error, not a silent fallback to Amazon's endpoint.
 		"mistyped profile":  {"[profile shop]\n" + local, "", envKeys + "AWS_PROFILE=shpo", `the AWS profile "shpo" does not exist`},
+		"mistyped default":  {"[profile shop]\n" + local, "", envKeys + "AWS_DEFAULT_PROFILE=shpo", `the AWS profile "shpo" does not exist`},
 		"missing prefix":    {"[shop]\n" + local, "", envKeys + "AWS_PROFILE=shop", "it needs a section [profile shop]"},
 		"mistyped services": {"[default]\nservices = lcoal\n" + keys, "", "", "no section [services lcoal]"},
-		"malformed line":    {"[default]\n" + local + "hunter2\n", "", envKeys, "line 3 is neither a [section] nor NAME = VALUE"},
-		"no section":        {local, "", envKeys, "line 1 comes before the first [section]"},
-		"UTF-16":            {"\xff\xfe[\x00", "", envKeys, "UTF-16"},
-		"files not needed":  {"hunter2", "", envKeys + "AWS_PROFILE=shpo AWS_ENDPOINT_URL=http://127.0.0.1:2", "127.0.0.1:2 env secret"},
-
-		"SSO session": {"[default]\n" + local + "sso_session = work\nsso_account_id = 1\nsso_role_name = r\n[sso-session work]\nsso_region = cn-north-1\n", "", "",
-			"127.0.0.1:1 portal.sso.cn-north-1.amazonaws.com.cn/federation/credentials?account_id=1&role_name=r token"},
-		"SSO start URL": {"[default]\n" + local + "sso_start_url = work\nsso_region = eu-west-1\nsso_account_id = 1\nsso_role_name = r\n", "", "",
-			"127.0.0.1:1 portal.sso.eu-west-1.amazonaws.com/federation/credentials?account_id=1&role_name=r token"},
-		"SSO logged out": {"[default]\nsso_session = home\nsso_account_id = 1\nsso_role_name = r\n", "", "", "run 'aws sso login'"},
+		"quoted name":       {"[profile 'my shop']\n" + local, "[my shop]\n" + keys, "AWS_PROFILE=my_shop", "must not contain spaces"},
+		"byte order mark":   {"\ufeff[default]\n" + local, "", envKeys, "without a byte order mark"},
+		"UTF-16":            {"\xff\xfe[\x00", "", envKeys, "must be saved as UTF-8"},
+		"files not needed":  {"", "", envKeys + "AWS_PROFILE=shpo AWS_ENDPOINT_URL=http://127.0.0.1:2", "127.0.0.1:2 env secret"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			setAWSConfig(t, c.config, c.credentials, strings.Fields(c.variables)...)
 			t.Setenv("AWS_PROFILE", strings.ReplaceAll(os.Getenv("AWS_PROFILE"), "_", " "))
-			home := t.TempDir()
-			t.Setenv("HOME", home)
-			t.Setenv("USERPROFILE", home)
-			writeFile(t, filepath.Join(home, ".aws/sso/cache", fmt.Sprintf("%x.json", sha1.Sum([]byte("work")))), `{"accessToken":"token"}`)
 			got := resolveConfig()
 			if isError := !strings.HasPrefix(c.want, "127.") && !strings.HasPrefix(c.want, "s3."); got != c.want && !(isError && strings.Contains(got, c.want)) {
 				t.Errorf("got %s, want %s", got, c.want)
-			}
-			if strings.Contains(got, "hunter2") {
-				t.Errorf("the error quotes the file: %s", got)
 			}
 		})
 	}
@@ -134,39 +103,18 @@ func TestCredentialProcess(t *testing.T) {
 	}
 	helper := filepath.Join(t.TempDir(), "my tools", "helper")
 	writeFile(t, helper, `#!/bin/sh
-[ "$1" != fail ] || { echo locked >&2; exit 3; }
+[ "$1" != fail ] || exit 3
 echo "{\"Version\": ${VERSION:-1}, \"AccessKeyId\": \"process\", \"SecretAccessKey\": \"$#:$1\"}"`)
 	for line, want := range map[string]string{
-		`"HELPER"`:                "process 0:",
-		`'HELPER' "a #b" c`:       "process 2:a #b",
-		"\"HELPER\"\n  --role=a":  "process 1:--role=a",
-		`"HELPER" $HOME`:          "process 1:$HOME",
-		`"HELPER" fail`:           `exit status 3: "locked"`,
-		`"HELPER`:                 "a closing quote is missing",
+		`"HELPER" -v`:             "process 1:-v",
+		`'HELPER' "a b" c`:        "process 2:a b",
+		`"HELPER" fail`:           "exit status 3",
 		`env VERSION=2 "HELPER"`:  "expected JSON with Version 1",
-		`"HELPER" 'hunter2", "x'`: "expected JSON",
+		`env "HELPER" 'hunter2"'`: "expected JSON", // the error must not quote the output
 	} {
-		// The profile has both static keys and a credential_process. The process must take
-		// precedence.
-		setAWSConfig(t, "[profile shop.prod]\naws_access_key_id = id\naws_secret_access_key = s\ncredential_process = "+strings.ReplaceAll(line, "HELPER", helper),
-			"[shop]\naws_access_key_id = other\naws_secret_access_key = s\n", "AWS_PROFILE=shop.prod", "AWS_ENDPOINT_URL=http://127.0.0.1:1")
+		setAWSConfig(t, "[default]\ncredential_process = "+strings.ReplaceAll(line, "HELPER", helper), "", "AWS_ENDPOINT_URL=http://127.0.0.1:1")
 		if got := resolveConfig(); !strings.Contains(got, want) || strings.Contains(got, "hunter2") {
 			t.Errorf("%s: got %s, want %s", line, got, want)
-		}
-	}
-}
-
-func TestSplitWords(t *testing.T) {
-	for _, c := range []struct {
-		text  string
-		posix bool
-		want  []string
-	}{
-		{`a\ b  '' "c\"\\\d"'\e'f`, true, []string{"a b", "", `c"\\d\ef`}},
-		{`"C:\My Tools\a.exe" it's \\host \"`, false, []string{`C:\My Tools\a.exe`, "it's", `\\host`, `"`}},
-	} {
-		if got, err := splitWords(c.text, c.posix); err != nil || !slices.Equal(got, c.want) {
-			t.Errorf("%s: %q, %v", c.text, got, err)
 		}
 	}
 }

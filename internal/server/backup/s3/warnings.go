@@ -1,9 +1,12 @@
 package s3
 
 import (
+	"cmp"
+	"context"
 	"fmt"
 	"os"
-	"strings"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
 )
 
 // Warnings returns the AWS settings that have no effect, although they are meant to change
@@ -11,8 +14,7 @@ import (
 func (*Store) Warnings() []string { return ignoredSettings() }
 
 func ignoredSettings() (warnings []string) {
-	_, p, _ := selectProfile() // the first request reports any error
-	endpoint := p.endpoint("s3")
+	s, _ := loadSettings(context.Background()) // the first request reports any error
 	for _, variable := range []string{"AWS_CONFIG_FILE", "AWS_SHARED_CREDENTIALS_FILE"} {
 		if path := os.Getenv(variable); path != "" {
 			if _, err := os.ReadFile(expandHome(path)); err != nil {
@@ -20,19 +22,11 @@ func ignoredSettings() (warnings []string) {
 			}
 		}
 	}
-	if endpoint != "" && p.enables("ignore_configured_endpoint_urls") {
+	if s.endpoint() != "" && aws.ToBool(cmp.Or(s.env.IgnoreConfiguredEndpoints, s.profile.IgnoreConfiguredEndpoints)) {
 		warnings = append(warnings, "the AWS setting ignore_configured_endpoint_urls is not supported, so the configured endpoint is used")
 	}
-	if endpoint == "" && p.enables("use_fips_endpoint") {
-		warnings = append(warnings, "the AWS setting use_fips_endpoint is not supported; set AWS_ENDPOINT_URL to the FIPS endpoint")
+	if s.endpoint() == "" && cmp.Or(s.env.UseFIPSEndpoint, s.profile.UseFIPSEndpoint) == aws.FIPSEndpointStateEnabled {
+		warnings = append(warnings, "the AWS setting use_fips_endpoint is not supported; set AWS_ENDPOINT_URL_S3 to the FIPS endpoint")
 	}
 	return warnings
-}
-
-// enables reports whether a setting is true, in its variable or else in the profile.
-func (s settings) enables(name string) bool {
-	if variable := "AWS_" + strings.ToUpper(name); os.Getenv(variable) != "" {
-		return isTrue(variable)
-	}
-	return strings.EqualFold(s[name], "true")
 }
