@@ -35,19 +35,17 @@ func TestViewsShareTheConnection(t *testing.T) {
 }
 
 // Client.As returns a view of the client that acts for a user. The view's requests must fail if the
-// node is too old for that, or if the user's name is invalid. Sending them without the name would
+// user's name is invalid. Sending them without the name would
 // be wrong, because they would then run as the client's own login.
 func TestViewNeverRunsAsTheLogin(t *testing.T) {
 	for _, tc := range []struct {
-		version    int
 		name, want string
 	}{
-		{wire.ActingSince - 1, "anna", "can't act for a user"},
-		{wire.ActingSince, "", "is empty"},
-		{wire.ActingSince, "a\nb", "control characters"},
-		{wire.ActingSince, strings.Repeat("a", 257), "the limit is 256"},
+		{"", "is empty"},
+		{"a\nb", "control characters"},
+		{strings.Repeat("a", 257), "the limit is 256"},
 	} {
-		n := &wiretest.Node{Welcome: wire.Welcome{Version: tc.version}}
+		n := &wiretest.Node{}
 		c := dial(t, Config{Addrs: []string{startFakeNode(t, n, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
 			if !strings.Contains(string(r.Payload), "plain") {
 				t.Errorf("as %q, the node received %q", tc.name, r.Payload)
@@ -79,21 +77,6 @@ func TestViewNeverRunsAsTheLogin(t *testing.T) {
 		check(err)
 		if _, err := c.Call(t.Context(), "o", "plain"); err != nil {
 			t.Errorf("after the failed calls: %v", err)
-		}
-	}
-}
-
-func TestPermissionsAtAnOldLeader(t *testing.T) {
-	c := dial(t, Config{Addrs: []string{startFakeNode(t, &wiretest.Node{}, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
-		if strings.Contains(string(r.Payload), "as:*") {
-			return answerCode(b, r, CodeBadArgument, `right "as": want read, call, deploy or admin`)
-		}
-		return answerCode(b, r, CodeBadArgument, "user app: keys of 0 and 0 bytes, want 32")
-	})}})
-	_, added := c.AddUser(t.Context(), "app", "as:*")
-	for _, err := range []error{added, c.SetPermissions(t.Context(), "app", "read")} {
-		if CodeOf(err) != CodeBadArgument || !strings.Contains(err.Error(), "requires machine version 4") {
-			t.Error(err)
 		}
 	}
 }

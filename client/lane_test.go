@@ -28,11 +28,11 @@ func (h heldRequest) respond(t *testing.T, result []byte) {
 
 var okResult = command.AppendOK(nil, 7, nil)
 
-// dialHolding connects to a fake node of the given protocol version that opens sessions, and passes
+// dialHolding connects to a fake node that opens sessions, and passes
 // all calls and queries to the test.
-func dialHolding(t *testing.T, version int) (*Client, <-chan heldRequest) {
+func dialHolding(t *testing.T) (*Client, <-chan heldRequest) {
 	held, m := make(chan heldRequest, 4*command.SessionWindow), new(fakeStateMachine)
-	n := &wiretest.Node{Welcome: wire.Welcome{Version: version}, Handle: func(c *wiretest.Conn, r wire.Request, b []byte) []byte {
+	n := &wiretest.Node{Handle: func(c *wiretest.Conn, r wire.Request, b []byte) []byte {
 		switch {
 		case r.Op == wire.OpStatus:
 			return answerStatus(b, r, nil)
@@ -74,7 +74,7 @@ func receive[T any](t *testing.T, ch <-chan T) T {
 // One lane has more unanswered calls than its session allows. Calls of another lane, and of the
 // client itself, must still be sent, each in a session of its own.
 func TestLanesDoNotWaitForEachOther(t *testing.T) {
-	c, held := dialHolding(t, 0)
+	c, held := dialHolding(t)
 	for range command.SessionWindow + 1 {
 		startCall(c.Lane("slow"), 0, 0)
 	}
@@ -100,7 +100,7 @@ func TestLanesDoNotWaitForEachOther(t *testing.T) {
 // Names that are used one after the other need only one session. Names that are used at once need
 // at most lanesMax, and each stays in its session while it has calls in flight.
 func TestLanesReuseSessions(t *testing.T) {
-	c, held := dialHolding(t, 0)
+	c, held := dialHolding(t)
 	for i := range 3 {
 		ended := startCall(c.Lane(fmt.Sprint("one at a time ", i)), 0, 0)
 		h := receive(t, held)

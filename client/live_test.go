@@ -41,9 +41,8 @@ type liveWatch struct {
 // sync (bring up to date) all of a connection's watches, and to sync a single watch.
 type liveCounts struct{ starts, stops, syncs, singleSyncs int }
 
-func startLiveNode(t *testing.T, version int) *liveNode {
+func startLiveNode(t *testing.T) *liveNode {
 	n := &liveNode{index: 7, value: "red", watches: map[liveWatch]wire.Watch{}}
-	n.Welcome.Version = version
 	n.addr = startFakeNode(t, &n.Node, nil, n.handle)
 	return n
 }
@@ -173,7 +172,7 @@ func mustWrite(t *testing.T, c *Client) {
 // live query is restarted and the node sends the same result again, the client must not signal a
 // change. If the object is dropped, the live query must fail with not_found.
 func TestLiveResults(t *testing.T) {
-	n := startLiveNode(t, 0)
+	n := startLiveNode(t)
 	c := dial(t, Config{Addrs: []string{n.addr}, Timeout: wiretest.Patience})
 	l := openLive(t, c, "o")
 	if got, err := l.Values(t.Context()); !reflect.DeepEqual(got, []any{"red", "second"}) || err != nil {
@@ -208,7 +207,7 @@ func TestLiveResults(t *testing.T) {
 // A live query receives a result with a lower log index than its previous result. The client must
 // ignore the outdated result, and restart the live query to get a current one.
 func TestLiveNeverGoesBack(t *testing.T) {
-	n := startLiveNode(t, 0)
+	n := startLiveNode(t)
 	l := openLive(t, dial(t, Config{Addrs: []string{n.addr}, Timeout: wiretest.Patience}), "o")
 	n.mu.Lock()
 	for w := range n.watches {
@@ -224,7 +223,7 @@ func TestLiveNeverGoesBack(t *testing.T) {
 // Opening, closing or restarting one watch does not disturb the other watches, and all of them use
 // one connection.
 func TestWatchesShareAConnection(t *testing.T) {
-	n := startLiveNode(t, 0)
+	n := startLiveNode(t)
 	c := dial(t, Config{Addrs: []string{n.addr}, Timeout: wiretest.Patience})
 	m, err := c.Mirror(t.Context(), MirrorOptions{Object: "large", MaxStaleness: -1})
 	if err != nil {
@@ -255,7 +254,7 @@ func TestWatchesShareAConnection(t *testing.T) {
 // If a node ends one of a client's watches, the client must move only that watch to the next node.
 // The client's other watches must stay on the first node.
 func TestWatchMovesAlone(t *testing.T) {
-	first, second := startLiveNode(t, 0), startLiveNode(t, 0)
+	first, second := startLiveNode(t), startLiveNode(t)
 	// If a dial is slow, the client also dials the other node, and uses the connection that is ready
 	// first. To rule out that race, only one node at a time can be dialed. Connections that are
 	// already open keep working.
@@ -284,7 +283,7 @@ func TestWatchMovesAlone(t *testing.T) {
 // During an election, a node refuses each watch, and the shared connection closes with its only
 // watch. The retries of many watches must not dial one new connection after another without a pause.
 func TestRetriesOfWatchesArePaced(t *testing.T) {
-	n := startLiveNode(t, 0)
+	n := startLiveNode(t)
 	c := dial(t, Config{Addrs: []string{n.addr}, Timeout: wiretest.Patience})
 	var previous time.Time
 	connect := func(ctx context.Context) (*conn, error) {
@@ -367,7 +366,7 @@ func awaitNoAskers(t *testing.T, k *sharedConn) {
 // result reflects the write. With few live queries, one request syncs all of them. With many,
 // reading one query syncs only that query, and reading all of them still takes only a few requests.
 func TestSyncsAreShared(t *testing.T) {
-	n := startLiveNode(t, 0)
+	n := startLiveNode(t)
 	c := dial(t, Config{Addrs: []string{n.addr}, Timeout: wiretest.Patience})
 	var all []*Live
 	readAll := func() {
@@ -393,36 +392,12 @@ func TestSyncsAreShared(t *testing.T) {
 	n.await(t, liveCounts{starts: many, syncs: 2, singleSyncs: 2})
 }
 
-// A node of release 0.3 can't stop just one of a connection's watches, so each mirror gets its own
-// connection. Such a node has no live queries, so opening one fails immediately, unless the client
-// also knows a newer node.
-func TestLiveAtOlderNode(t *testing.T) {
-	old := startLiveNode(t, wire.LiveSince-1)
-	c := dial(t, Config{Addrs: []string{old.addr}, Timeout: wiretest.Patience})
-	for range 2 {
-		m, err := c.Mirror(t.Context(), MirrorOptions{Object: "o", MaxStaleness: -1})
-		if err != nil {
-			t.Fatal(err)
-		}
-		mustWrite(t, c)
-		wantValue(t, m, "red")
-	}
-	if got := old.Accepted(); got != 3 {
-		t.Errorf("%d connections, want 3", got)
-	}
-	_, err := c.Live(t.Context(), LiveOptions{Object: "o", Method: "get"})
-	wantCode(t, err, CodeBadArgument, "does not support live queries")
-
-	c = dialFirst(t, Config{Addrs: []string{old.addr, startLiveNode(t, 0).addr}, Timeout: wiretest.Patience})
-	wantValue(t, openLive(t, c, "o").Mirror, "red")
-}
-
 // Clients with the same addresses subscribe at different nodes, unless the user has chosen one.
 func TestSubscriptionsAreSpread(t *testing.T) {
 	effort.Long(t)
 	nodes := map[string]*liveNode{}
 	for _, name := range []string{"a.test:1", "b.test:1", "localhost:1"} {
-		nodes[name] = startLiveNode(t, 0)
+		nodes[name] = startLiveNode(t)
 		nodes[name].set(name, "")
 	}
 	subscribedAt := func(use string, addrs ...string) (at, current string) {

@@ -16,7 +16,7 @@ func (c *Client) Migrations(ctx context.Context) (MigrationList, error) {
 
 // MigrationWarning returns a warning if one of the latest stepwise migrations ended by returning nil
 // and a reason, which does not make it fail. Otherwise it returns "". Call it once Migrations lists
-// none. A node of release 0.3 or earlier responds with CodeBadArgument or CodeDenied.
+// none.
 func (c *Client) MigrationWarning(ctx context.Context) (string, error) {
 	return execOne(ctx, c, wire.OpQuery, Linearizable, command.AppendMigrationWarning(nil), (*codec.Decoder).String)
 }

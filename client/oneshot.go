@@ -48,8 +48,7 @@ func (c *Client) startPrefetch(k *conn) {
 
 // Prefetched returns the description that the client requested while connecting, if
 // Config.OneShot is set. The description comes from a stale read, so it may miss a recent
-// deploy unless fromLeader is true. It lists at most 100 instances. Prefetched fails if the
-// node is older than wire protocol 5.
+// deploy unless fromLeader is true. It lists at most 100 instances.
 func (c *Client) Prefetched(ctx context.Context) (d Description, fromLeader bool, err error) {
 	p := c.prefetch
 	if p == nil {

@@ -234,13 +234,13 @@ type Migration = command.Migration
 //		ClockMs  int64  // wall clock at the time of the response, in Unix time
 //		FilesMax int    // the process's limit on open files
 //
-//		ProcessBytes int64 // resident memory; 0 if the node is too old to report it
+//		ProcessBytes int64 // resident memory
 //
 //		// The limits of --history. Both are 0 if the node keeps none.
 //		HistorySeconds int64
 //		HistoryBytes   int64
 //
-//		SnapshotBytes uint64 // size of the newest snapshot; 0 if the node is too old to report it
+//		SnapshotBytes uint64 // size of the newest snapshot
 //
 //		Keys     []string // fingerprints of the cluster keys that the node has
 //		Insecure bool     // the node runs with --insecure
@@ -268,7 +268,7 @@ type Migration = command.Migration
 //
 //		VotersTarget int // the setting voters; 0 if it is unset
 //
-//		State *Usage // nil if the node has no state yet, or is too old to report it
+//		State *Usage // nil if the node has no state yet
 //
 //		Memory []HolderUsage // the parts of the node's memory budget
 //
@@ -420,8 +420,7 @@ type HolderUsage = wire.HolderUsage
 //		AgeSeconds        float64
 //		CheckedAgeSeconds float64
 //
-//		// The reporting node's own schedule. These fields are zero in the status of the cluster,
-//		// and in that of a node whose release predates them.
+//		// The reporting node's own schedule. These fields are zero in the status of the cluster.
 //		EverySeconds float64
 //		Keep         int
 //		Elsewhere    bool // the backup is not in the node's destination

@@ -62,8 +62,8 @@ func (s *Status) addMachine(members []Member, answers []*timed) {
 			why = "does not respond"
 		case a.UpgradeError != "":
 			why = "reports that " + a.UpgradeError
-		case a.Machine > 0 && max(a.MachineMax, 1) < highest:
-			why = fmt.Sprintf("runs build %s, which supports only version %d", a.Version, max(a.MachineMax, 1))
+		case a.Machine > 0 && a.MachineMax < highest:
+			why = fmt.Sprintf("runs build %s, which supports only version %d", a.Version, a.MachineMax)
 		default:
 			continue
 		}

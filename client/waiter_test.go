@@ -9,30 +9,9 @@ import (
 
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
-	"github.com/syncsh/syncsh/internal/test/memnet"
 	"github.com/syncsh/syncsh/internal/wire"
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
-
-// A client that waits for a lock or a job normally watches the object. A node of release 0.3 denies
-// that watch if the user may only call methods. The client must then fall back to frequent polling,
-// and ignore its configured polling interval, which is an hour here.
-func TestWaiterPollsAtOlderNode(t *testing.T) {
-	memnet.Test(t, func(t *testing.T) {
-		old := &wiretest.Node{Welcome: wire.Welcome{Version: wire.LiveSince - 1}}
-		c := dial(t, Config{Addrs: []string{startFakeNode(t, old, nil, func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
-			if spec, _ := wire.DecodeWatch(r.Payload); spec.Signals {
-				t.Error("the node was sent an option that it would reject")
-			}
-			return answerCode(b, r, CodeDenied, "only methods")
-		})}})
-		w := waiter{c: c, watch: WatchOptions{Object: "queue"}, topic: "ready", interval: time.Hour}
-		attempts := 0
-		if err := w.until(t.Context(), func() (bool, error) { attempts++; return attempts == 2, nil }); err != nil {
-			t.Error(err)
-		}
-	})
-}
 
 // A client that waits for a lock, and has no permission to watch the lock's state, subscribes to
 // signals instead. Signals are events without their values. The client queries the lock's owner

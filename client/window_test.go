@@ -27,7 +27,7 @@ func unsent(c *Client) int {
 // its deadline fails with no effect. Responses then widen the window, and the rest is sent in order.
 func TestBurstWaitsInTheClient(t *testing.T) {
 	const calls, fit = 40, 4
-	c, held := dialHolding(t, 0)
+	c, held := dialHolding(t)
 	var ended []<-chan error
 	for range calls {
 		ended = append(ended, startCall(c, windowBytesMin/fit, 0))
@@ -53,7 +53,7 @@ func TestBurstWaitsInTheClient(t *testing.T) {
 
 // Large queries have a window of their own, which small queries bypass.
 func TestLargeQueriesWaitInTheClient(t *testing.T) {
-	c, held := dialHolding(t, 0)
+	c, held := dialHolding(t)
 	ended := make(chan error, 4)
 	query := func(bytes int, timeout time.Duration) {
 		payload, _ := EncodeQuery("o", "q", strings.Repeat("x", bytes))
@@ -80,7 +80,7 @@ func TestLargeQueriesWaitInTheClient(t *testing.T) {
 
 // A query that is cancelled while it waits for the window is never sent.
 func TestCancelledQueryLeavesTheWindow(t *testing.T) {
-	c, held := dialHolding(t, 0)
+	c, held := dialHolding(t)
 	payload, _ := EncodeQuery("o", "q", strings.Repeat("x", windowBytesMin))
 	c.Do(OpQuery, Linearizable, 0, payload, func(Result, error) {})
 	ctx, cancel := context.WithCancel(t.Context())
@@ -134,7 +134,7 @@ func TestWindowFollowsTheLink(t *testing.T) {
 // When room appears, waiting calls with too little time left are rejected rather than sent. Such a
 // call may wait behind one with more time, as a retry does.
 func TestLateCallIsNotSent(t *testing.T) {
-	c, held := dialHolding(t, 0)
+	c, held := dialHolding(t)
 	startCall(c, windowBytesMin, 0)
 	first := receive(t, held)
 	late, timely, retry := startCall(c, 0, 0), startCall(c, 0, 0), startCall(c, 0, 0)
@@ -155,7 +155,7 @@ func TestLateCallIsNotSent(t *testing.T) {
 
 // A retry may find room in the window at once, and yet have too little time for a busy link.
 func TestLateRetryIsNotSent(t *testing.T) {
-	c, held := dialHolding(t, 0)
+	c, held := dialHolding(t)
 	startCall(c, windowBytesMin, 0)
 	receive(t, held)
 	c.mu.Lock()
@@ -168,30 +168,28 @@ func TestLateRetryIsNotSent(t *testing.T) {
 }
 
 // A deferred attempt had no effect. So the call is retried with the same sequence number, and a
-// later rejection is definite. Only the last attempt is final, and only for a node that knows the flag.
+// later rejection is definite. Only the last attempt is final.
 func TestDeferredCallIsRetried(t *testing.T) {
-	for _, version := range []int{wire.FinalSince - 1, wire.FinalSince} {
-		c, held := dialHolding(t, version)
-		ended := startCall(c, 0, 0)
-		first := receive(t, held)
-		c.mu.Lock()
-		c.cur.slots[first.ID].limit = c.now() + int64(20*time.Minute) // a third of the timeout
-		c.mu.Unlock()
-		first.respond(t, command.AppendDeferred(nil))
-		last := receive(t, held)
-		if first.Final || last.Final != (version >= wire.FinalSince) || last.serial != first.serial {
-			t.Errorf("protocol %d: the attempts are %+v and %+v", version, first, last)
-		}
-		last.respond(t, errorResult(CodeOverloaded))
-		wantCode(t, receive(t, ended), CodeOverloaded, "not now")
+	c, held := dialHolding(t)
+	ended := startCall(c, 0, 0)
+	first := receive(t, held)
+	c.mu.Lock()
+	c.cur.slots[first.ID].limit = c.now() + int64(20*time.Minute) // a third of the timeout
+	c.mu.Unlock()
+	first.respond(t, command.AppendDeferred(nil))
+	last := receive(t, held)
+	if first.Final || !last.Final || last.serial != first.serial {
+		t.Errorf("the attempts are %+v and %+v", first, last)
 	}
+	last.respond(t, errorResult(CodeOverloaded))
+	wantCode(t, receive(t, ended), CodeOverloaded, "not now")
 }
 
 // When a session expires, its calls are in flight, waiting for room, or yet to be made. All of them
 // must reach the new session in order.
 func TestExpiredSessionKeepsTheOrder(t *testing.T) {
 	const calls, fit = 8, 4
-	c, held := dialHolding(t, 0)
+	c, held := dialHolding(t)
 	var ended []<-chan error
 	for range calls - 1 {
 		ended = append(ended, startCall(c, windowBytesMin/fit, 0))

@@ -36,7 +36,7 @@ func settle(b *Bootstrap, m *Member, seen []Member) Decision {
 }
 
 func TestBootstrapOfOne(t *testing.T) {
-	m, b := newMember(1, 1), NewAskingBootstrap(BootstrapState{})
+	m, b := newMember(1, 1), NewBootstrap(BootstrapState{})
 	var kinds []DecisionKind
 	var last Decision
 	for range 3 {
@@ -55,7 +55,7 @@ func TestBootstrapOfOne(t *testing.T) {
 func TestBootstrapNamesOtherExpectations(t *testing.T) {
 	ms := []Member{newMember(1, 3), newMember(2, 3), newMember(3, 5)}
 	const want = "waiting for 3 nodes, found 2: n1 n2 (not counted, because --expect differs: n3)"
-	if d := bootstrapStep(NewAskingBootstrap(BootstrapState{}), &ms[0], ms); d.Reason != want {
+	if d := bootstrapStep(NewBootstrap(BootstrapState{}), &ms[0], ms); d.Reason != want {
 		t.Errorf("got %+v", d)
 	}
 }
@@ -64,7 +64,7 @@ func TestBootstrapOfThree(t *testing.T) {
 	ms := []Member{newMember(3, 3), newMember(1, 3), newMember(2, 3), newMember(4, 3)}
 	var bs []*Bootstrap
 	for range ms {
-		bs = append(bs, NewAskingBootstrap(BootstrapState{}))
+		bs = append(bs, NewBootstrap(BootstrapState{}))
 	}
 	if d := bootstrapStep(bs[0], &ms[0], ms[:2]); d.Kind != Wait || d.Reason != "waiting for 3 nodes, found 2: n1 n3" {
 		t.Fatalf("got %+v", d)
@@ -89,7 +89,7 @@ func TestBootstrapOfThree(t *testing.T) {
 	}
 	// Node n2 has promised to bootstrap a cluster with n1 and n3. It now restarts and no longer
 	// sees n3. It must still keep its promise, because n1 reports having bootstrapped that cluster.
-	restarted := NewAskingBootstrap(bs[1].state)
+	restarted := NewBootstrap(bs[1].state)
 	ms[1].Meta.View, ms[1].Meta.Promise = "", ""
 	if d := bootstrapStep(restarted, &ms[1], ms[:2]); d.Kind != Publish || d.State.Promise != bs[1].state.Promise {
 		t.Fatalf("restarted: %+v", d)
@@ -120,7 +120,7 @@ func TestBootstrapWaits(t *testing.T) {
 			with(newMember(3, 2), func(m *Member) { m.Meta.Cluster = c2 }),
 		}, "members of both"},
 	} {
-		if d := settle(NewAskingBootstrap(BootstrapState{}), &c.self, c.seen); d.Kind != Wait || !strings.Contains(d.Reason, c.words) {
+		if d := settle(NewBootstrap(BootstrapState{}), &c.self, c.seen); d.Kind != Wait || !strings.Contains(d.Reason, c.words) {
 			t.Errorf("%s: got %+v", c.name, d)
 		}
 	}
@@ -181,7 +181,7 @@ func (w *world) boot(n *simNode) {
 		n.disk = BootstrapState{}
 	}
 	n.started = true
-	n.boot = NewAskingBootstrap(n.disk)
+	n.boot = NewBootstrap(n.disk)
 	n.Meta.Generation, n.Meta.Promise, n.Meta.View = n.disk.Generation, n.disk.Promise, n.disk.Promise
 	n.history = append(n.history, n.Meta)
 }
@@ -419,7 +419,7 @@ func (w *world) bootAndContact(i int) {
 
 // A node that is still seeking agrees to no founding set, but asks a cluster that it finds.
 func TestSeekingNodeOnlyAsks(t *testing.T) {
-	m, b := newMember(1, 1), NewAskingBootstrap(BootstrapState{})
+	m, b := newMember(1, 1), NewBootstrap(BootstrapState{})
 	b.Seeking = true
 	if d := settle(b, &m, nil); d.Kind != Wait || m.Meta.View != "" {
 		t.Errorf("alone: got %+v with the view %q", d, m.Meta.View)
@@ -436,13 +436,13 @@ func TestHeardClusterOutlivesARestart(t *testing.T) {
 	member := newMember(2, 1)
 	member.Meta.Cluster, member.Meta.Seats = strings.Repeat("1", 32), member.seat()
 	m := newMember(1, 1)
-	d := bootstrapStep(NewAskingBootstrap(BootstrapState{}), &m, []Member{member})
+	d := bootstrapStep(NewBootstrap(BootstrapState{}), &m, []Member{member})
 	stored, err := DecodeState(d.State.Encode())
 	if !d.Store || err != nil {
 		t.Fatalf("got %+v, %v; want a state to store", d, err)
 	}
 	m = newMember(1, 1)
-	if d := settle(NewAskingBootstrap(stored), &m, nil); d.Kind != Wait || !strings.Contains(d.Reason, "has no running member") {
+	if d := settle(NewBootstrap(stored), &m, nil); d.Kind != Wait || !strings.Contains(d.Reason, "has no running member") {
 		t.Errorf("after the restart: got %+v", d)
 	}
 }
@@ -458,30 +458,4 @@ func TestBootstrapSimulationDetectsMutant(t *testing.T) {
 		}
 	}
 	t.Error("promises that are lost at a restart were not noticed")
-}
-
-// A program that was written for an earlier release publishes only the generation, the view and the
-// promise, and does not know Ask. It still bootstraps a cluster, and joins one.
-func TestBootstrapWithoutAsking(t *testing.T) {
-	decide := func(m *Member, all ...Member) Decision {
-		b := NewBootstrap(BootstrapState{})
-		for range 10 {
-			d := b.Decide(m.Name, m.Meta, all)
-			if d.Kind != Publish {
-				return d
-			}
-			m.Meta.Generation, m.Meta.View, m.Meta.Promise = d.State.Generation, d.View, d.State.Promise
-		}
-		t.Fatal("the node keeps publishing")
-		return Decision{}
-	}
-	first, second := newMember(1, 1), newMember(2, 1)
-	founded := decide(&first)
-	if founded.Kind != Found {
-		t.Fatalf("the first node got %+v", founded)
-	}
-	first.Meta.Cluster = founded.Cluster
-	if d := decide(&second, first); d.Kind != Join || d.Cluster != founded.Cluster {
-		t.Errorf("the second node got %+v", d)
-	}
 }

@@ -119,7 +119,7 @@ func Start(cfg Config) (*Gossip, error) {
 	if cfg.Name == "" || len(cfg.Name) > NameBytesMax || !printable(cfg.Name) {
 		return nil, fmt.Errorf("%w: name %q must consist of 1 to %d printable characters", ErrBadConfig, cfg.Name, NameBytesMax)
 	}
-	port := (*gossipport.Port)(cfg.Port)
+	port := cfg.Port
 	advertise := port.Addr()
 	if cfg.Meta.Addr == "" {
 		cfg.Meta.Addr = advertise.String()

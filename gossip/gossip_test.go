@@ -17,6 +17,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/gossipport"
 	"github.com/syncsh/syncsh/internal/secure"
+	"github.com/syncsh/syncsh/internal/socket"
 	"github.com/syncsh/syncsh/internal/test/memnet"
 	"github.com/syncsh/syncsh/internal/wire"
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
@@ -66,7 +67,7 @@ func (b peerConfig) start(t *testing.T) (*Gossip, error) {
 	if err != nil {
 		return nil, err
 	}
-	b.Port = (*Port)(port)
+	b.Port = port
 	g, err := Start(b.Config)
 	if err != nil {
 		_ = b.Port.Close()
@@ -419,31 +420,8 @@ func TestStartRefuses(t *testing.T) {
 		}
 	}
 	n1 := startPeer(t, "n1", nil)
-	cfg := good()
-	cfg.Bind = n1.addr
-	if _, err := Listen(cfg.Bind, ""); !errors.Is(err, ErrPortInUse) || !strings.Contains(err.Error(), n1.addr) {
+	if _, err := gossipport.Listen(socket.System{}, n1.addr, ""); !errors.Is(err, ErrPortInUse) || !strings.Contains(err.Error(), n1.addr) {
 		t.Errorf("port in use: got %v", err)
-	}
-}
-
-func TestAdvertiseAddr(t *testing.T) {
-	for _, c := range []struct{ bind, advertise, want string }{
-		{"127.0.0.1:7400", "", "127.0.0.1:7400"},
-		{"0.0.0.0:7400", "db1.example:7400", "db1.example:7400"},
-		{"[::1]:7400", "", "[::1]:7400"},
-	} {
-		if got, err := AdvertiseAddr(c.bind, c.advertise); err != nil || got != c.want {
-			t.Errorf("%+v: got %q, %v", c, got, err)
-		}
-	}
-	for _, bind := range []string{"0.0.0.0:7400", ":7400"} {
-		got, err := AdvertiseAddr(bind, "")
-		if host, port, _ := net.SplitHostPort(got); err != nil || port != "7400" || net.ParseIP(host).IsUnspecified() {
-			t.Errorf("%s: got %q, %v", bind, got, err)
-		}
-	}
-	if _, err := AdvertiseAddr("127.0.0.1:7400", "no-port"); !errors.Is(err, ErrBadConfig) {
-		t.Errorf("got %v", err)
 	}
 }
 

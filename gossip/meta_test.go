@@ -114,21 +114,6 @@ func TestMetaOfLaterBuild(t *testing.T) {
 	}
 }
 
-// The metadata of release 0.4 ends before the seats.
-func TestMetaOfEarlierRelease(t *testing.T) {
-	m := Meta{ID: 7, Addr: "x:1", Leader: "n1"}
-	b, err := m.encode()
-	if err != nil {
-		t.Fatal(err)
-	}
-	head, tail := len(codec.AppendArrayLen(nil, metaValues)), 2*len(codec.AppendBytes(nil, nil))
-	earlier := append(codec.AppendArrayLen(nil, metaValuesMin), b[head:len(b)-tail]...)
-	m.Legacy = true
-	if got, err := decodeMeta(earlier); err != nil || got != m {
-		t.Errorf("got %+v, %v", got, err)
-	}
-}
-
 func FuzzDecodeMeta(f *testing.F) {
 	m := fullMeta()
 	b, _ := m.encode()

@@ -37,7 +37,7 @@ type newcomer struct {
 func restart(id raft.ID) *newcomer {
 	m := newMember(id, 3)
 	m.Meta.ID += 100
-	return &newcomer{Member: m, boot: NewAskingBootstrap(BootstrapState{})}
+	return &newcomer{Member: m, boot: NewBootstrap(BootstrapState{})}
 }
 
 // meet lets the nodes decide until nothing changes. They see each other and the given members.
@@ -80,7 +80,7 @@ func TestRestartedMembersBootstrap(t *testing.T) {
 
 // The nodes that have the old seats bootstrap, even if another node has a lower ID.
 func TestRestartedMembersComeFirst(t *testing.T) {
-	extra := &newcomer{Member: newMember(9, 3), boot: NewAskingBootstrap(BootstrapState{})}
+	extra := &newcomer{Member: newMember(9, 3), boot: NewBootstrap(BootstrapState{})}
 	nodes := []*newcomer{restart(1), restart(2), restart(3), extra}
 	meet(nodes[:1], oldMember(3, 3))
 	meet(nodes)
@@ -95,8 +95,6 @@ func TestNoBootstrapBehindPartition(t *testing.T) {
 	moved.Meta.Addr = "elsewhere:7400"
 	renamed := restart(1)
 	renamed.Name = "other"
-	legacy := oldMember(3, 3)
-	legacy.Meta.Seats, legacy.Meta.Legacy = "", true
 	for name, c := range map[string]struct {
 		met   Member
 		nodes []*newcomer
@@ -106,7 +104,6 @@ func TestNoBootstrapBehindPartition(t *testing.T) {
 		"another address":       {oldMember(3, 3), []*newcomer{moved, restart(2), restart(3)}},
 		"another name":          {oldMember(3, 3), []*newcomer{renamed, restart(2), restart(3)}},
 		"the cluster has grown": {oldMember(3, 5), []*newcomer{restart(1), restart(2), restart(3)}},
-		"an older release":      {legacy, []*newcomer{restart(1), restart(2), restart(3)}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			meet(c.nodes[:1], c.met)
@@ -114,23 +111,10 @@ func TestNoBootstrapBehindPartition(t *testing.T) {
 			requireDecision(t, c.nodes, Wait, "cluster "+oldCluster+" has no running member")
 
 			// The others still know of the cluster after the node that met it has restarted.
-			c.nodes[0].boot, c.nodes[0].Meta.Seats, c.nodes[0].Meta.Heard = NewAskingBootstrap(BootstrapState{}), "", ""
+			c.nodes[0].boot, c.nodes[0].Meta.Seats, c.nodes[0].Meta.Heard = NewBootstrap(BootstrapState{}), "", ""
 			meet(c.nodes)
 			requireDecision(t, c.nodes, Wait, "has no running member")
 		})
-	}
-}
-
-// Nodes of an older release can't read that this node has heard of a cluster, and might bootstrap
-// among themselves. This node therefore joins the cluster, which makes them join it too.
-func TestJoinsBesideOlderRelease(t *testing.T) {
-	nodes := []*newcomer{restart(4)}
-	meet(nodes, oldMember(3, 3))
-	legacy := newMember(5, 3)
-	legacy.Meta.Legacy = true
-	meet(nodes, legacy)
-	if d := nodes[0].last; d.Kind != Join || d.Cluster != oldCluster {
-		t.Errorf("got %+v", d)
 	}
 }
 
@@ -142,11 +126,6 @@ func TestFounderRestarts(t *testing.T) {
 	third.Meta.ID++
 	settle(third.boot, &third.Member, []Member{nodes[0].Member, nodes[1].Member})
 	meet(nodes, third.Member)
-	requireDecision(t, nodes, Wait, "waiting for n3 to agree")
-
-	legacy := newMember(5, 0)
-	legacy.Meta.Legacy = true
-	meet(nodes, restart(3).Member, legacy)
 	requireDecision(t, nodes, Wait, "waiting for n3 to agree")
 
 	meet(nodes, restart(3).Member)

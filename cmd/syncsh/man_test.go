@@ -62,15 +62,18 @@ func prepareManText(cmd *cobra.Command) {
 // Every command whose output a program might read has --json.
 func TestJSONEverywhere(t *testing.T) {
 	exempt := map[string]string{
-		"syncsh node":       "logs, with --log-format json",
-		"syncsh web":        "answers in JSON, over HTTP",
-		"syncsh gateway":    "responds in JSON, over HTTP",
-		"syncsh completion": "prints a script",
-		"syncsh play":       "is for people",
-		"syncsh generate":   "has subcommands only",
-		"syncsh log":        "has subcommands only",
-		"syncsh member":     "has subcommands only",
-		"syncsh user":       "has subcommands only",
+		"syncsh node":        "logs, with --log-format json",
+		"syncsh web":         "answers in JSON, over HTTP",
+		"syncsh gateway":     "responds in JSON, over HTTP",
+		"syncsh completion":  "prints a script",
+		"syncsh play":        "is for people",
+		"syncsh generate":    "has subcommands only",
+		"syncsh generate go": "prints source code",
+		"syncsh generate py": "prints source code",
+		"syncsh generate ts": "prints source code",
+		"syncsh log":         "has subcommands only",
+		"syncsh member":      "has subcommands only",
+		"syncsh user":        "has subcommands only",
 	}
 	var look func(cmd *cobra.Command)
 	look = func(cmd *cobra.Command) {

@@ -48,7 +48,7 @@ func AppendListTimers(b []byte) []byte {
 }
 
 // AppendListTimersAfter is like AppendListTimers, for the failed timers with higher ids, in their order.
-// The list is empty at the end. Nodes before release 0.9 reject it.
+// The list is empty at the end.
 func AppendListTimersAfter(b []byte, after uint64) []byte {
 	return codec.AppendUints(codec.AppendArrayLen(b, 2), uint64(ListTimers), after)
 }

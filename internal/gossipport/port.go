@@ -1,5 +1,4 @@
 // Package gossipport binds gossip's UDP port on any network, and chooses the address to advertise.
-// A *Port converts to a *gossip.Port, which keeps networks out of the public API.
 package gossipport
 
 import (
@@ -26,7 +25,9 @@ type Port struct {
 	advertise netip.AddrPort
 }
 
-// Listen is gossip.Listen on the given network.
+// Listen binds a UDP socket to the bind address and resolves the advertised address, which
+// defaults to the bind address. It is separate from gossip.Start so that these steps can fail
+// early. It returns ErrInUse if the port is already in use.
 func Listen(network socket.Network, bind, advertise string) (*Port, error) {
 	others, err := Advertised(network, bind, advertise)
 	if err != nil {

@@ -15,8 +15,7 @@ type BackupStatus struct {
 	AgeSeconds        float64 `msgpack:"age_seconds" json:"age_seconds"`
 	CheckedAgeSeconds float64 `msgpack:"checked_age_seconds" json:"checked_age_seconds"`
 
-	// The reporting node's own schedule. These fields are zero in the status of the cluster,
-	// and in that of a node whose release predates them.
+	// The reporting node's own schedule. These fields are zero in the status of the cluster.
 	EverySeconds float64 `msgpack:"every_seconds,omitempty" json:"every_seconds,omitempty"`
 	Keep         int     `msgpack:"keep,omitempty" json:"keep,omitempty"`
 	Elsewhere    bool    `msgpack:"elsewhere,omitempty" json:"elsewhere,omitempty"` // the backup is not in the node's destination

@@ -14,7 +14,7 @@ const (
 	AskMember = 2 // relay the request to the member whose id follows
 )
 
-// AppendStatusAsk appends the payload of an OpStatus. Older nodes ignore the flags.
+// AppendStatusAsk appends the payload of an OpStatus.
 func AppendStatusAsk(b []byte, ask uint64) []byte {
 	return codec.AppendUint(codec.AppendArrayLen(b, 1), ask)
 }
@@ -39,8 +39,7 @@ func DecodeStatusAsk(payload []byte) (ask uint64, err error) {
 	return ask, r.End()
 }
 
-// AppendStatusRelay appends the payload of an OpStatus for another member. A node that
-// predates AskMember responds with its own status.
+// AppendStatusRelay appends the payload of an OpStatus for another member.
 func AppendStatusRelay(b []byte, ask uint64, member raft.ID) []byte {
 	return codec.AppendUints(codec.AppendArrayLen(b, 2), ask|AskMember, uint64(member))
 }

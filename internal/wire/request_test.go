@@ -26,23 +26,18 @@ func TestRequestWithAName(t *testing.T) {
 	if got, err := DecodePeer(AppendPeer(nil, forward)); err != nil || !reflect.DeepEqual(*got.Forward, want) {
 		t.Errorf("got %+v, %v", got.Forward, err)
 	}
-	if forward.Since() != ActingSince {
-		t.Errorf("the request would be forwarded to a node with protocol %d", forward.Since())
-	}
 }
 
-// The flag of a final attempt combines with any mode. A peer that doesn't know it gets the call without it.
+// The flag of a final attempt combines with any mode.
 func TestFinalAttempt(t *testing.T) {
 	for _, mode := range []Mode{Linearizable, Timed, Bounded(time.Second)} {
 		want := Request{ID: 9, Op: OpPropose, Final: true, Mode: mode, Payload: []byte("call")}
 		if got, err := DecodeRequest(AppendRequest(nil, want)); err != nil || !reflect.DeepEqual(got, want) {
 			t.Errorf("got %+v, %v", got, err)
 		}
-		for _, version := range []int{FinalSince - 1, FinalSince} {
-			got, err := DecodePeer(AppendPeer(nil, PeerMessage{Forward: &want}.For(version)))
-			if err != nil || got.Forward.Final != (version >= FinalSince) || got.Forward.Mode != mode {
-				t.Errorf("protocol %d: got %+v, %v", version, got.Forward, err)
-			}
+		got, err := DecodePeer(AppendPeer(nil, PeerMessage{Forward: &want}))
+		if err != nil || !got.Forward.Final || got.Forward.Mode != mode {
+			t.Errorf("forwarded: got %+v, %v", got.Forward, err)
 		}
 	}
 	if got, err := DecodeRequest(AppendRequest(nil, Request{Op: OpQuery, Final: true})); err == nil {

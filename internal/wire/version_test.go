@@ -13,20 +13,18 @@ func TestPick(t *testing.T) {
 		theirs Versions
 		want   int
 	}{
-		{"", Versions{4, 4}, 4},
-		{"", Versions{4, 5}, 5},
+		{"", Versions{4, 10}, 10}, // release 0.16
 		{"", Versions{4, Version + 1}, Version},
 		{"x", Versions{4, Version + 1}, Version + 1},
-		{"xx", Versions{4, 4}, 4}, // a build two versions newer ("xx") must still support the oldest version, 4
-		{"", Versions{3, 3}, 0},
-		{"", Versions{9, 8}, 0},
+		{"", Versions{4, 9}, 0},
+		{"", Versions{11, 10}, 0},
 	} {
 		ahead = c.ahead
 		if got, err := Pick(c.theirs); got != c.want || (c.want == 0) != errors.Is(err, ErrVersion) {
 			t.Errorf("%v with %v: %d, %v", Spoken(), c.theirs, got, err)
 		}
 	}
-	if _, err := Pick(Versions{3, 3}); !strings.HasPrefix(err.Error(), "local protocol 4-11, remote 3: no protocol version in common") {
+	if _, err := Pick(Versions{3, 3}); !strings.HasPrefix(err.Error(), "local protocol 10-11, remote 3: no protocol version in common") {
 		t.Error(err)
 	}
 }

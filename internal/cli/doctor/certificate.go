@@ -56,18 +56,18 @@ func expiringCertificates(nodes []client.StatusNode) (checks []Check) {
 // missingCertificates warns if a voter or learner lacks --cert while another has it.
 // Observers are exempt, because they often run inside an application and serve no clients.
 func missingCertificates(nodes []client.StatusNode) []Check {
-	var with, without, versions []string
+	var with, without []string
 	for _, n := range nodes {
 		if n.Alive && n.Certificate != nil && n.Role != "observer" {
-			with, versions = append(with, n.Name), append(versions, n.Version)
+			with = append(with, n.Name)
 		}
 	}
 	for _, n := range nodes {
-		if n.Alive && n.Certificate == nil && n.Role != "observer" && slices.Contains(versions, n.Version) { // another version may not report it
+		if n.Alive && n.Certificate == nil && n.Role != "observer" {
 			without = append(without, n.Name)
 		}
 	}
-	if len(without) == 0 {
+	if len(with) == 0 || len(without) == 0 {
 		return nil
 	}
 	return []Check{{"certificate", "", Warn, "--cert is set on " + strings.Join(with, " ") + ", but not on " + strings.Join(without, " "),

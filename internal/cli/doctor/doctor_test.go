@@ -94,7 +94,6 @@ func TestClocks(t *testing.T) {
 		"apart":             {[]client.StatusNode{nodeWithOffset("n1", 0, 2), nodeWithOffset("n2", 700, 2)}, Warn, "clock skew between the nodes"},
 		"far apart":         {[]client.StatusNode{nodeWithOffset("n1", -6000, 2), nodeWithOffset("n2", 6000, 2)}, Fail, "clock skew between the nodes"},
 		"all far from here": {[]client.StatusNode{nodeWithOffset("n1", 60000, 2), nodeWithOffset("n2", 60010, 2)}, Warn, "this host's clock differs"},
-		"an old node":       {[]client.StatusNode{{Name: "n1", Alive: true}}, Warn, "no node reported its clock"},
 	} {
 		c := clocks(k.nodes)
 		if c.Status != k.want || !strings.Contains(c.Seen+c.Advice, k.wantText) {
@@ -174,7 +173,6 @@ func TestMemberSettings(t *testing.T) {
 	}{
 		{client.StatusNode{Alive: true, Certificate: cert}, ""},
 		{client.StatusNode{Alive: true}, "--cert is set on n1, but not on n2"},
-		{client.StatusNode{Alive: true, Version: "older"}, ""},
 		{client.StatusNode{Alive: true, Role: "observer"}, ""},
 		{client.StatusNode{}, ""},
 		{client.StatusNode{Alive: true, Certificate: cert, Divergence: &wire.Divergence{Count: 2, At: 9, HealedBy: 12}},
@@ -202,7 +200,6 @@ func TestBackups(t *testing.T) {
 	}{
 		{&usual, ""},
 		{nil, "--backup-to is set on n1, but not on n2"},
-		{&client.BackupStatus{}, ""}, // an older release
 		{&client.BackupStatus{EverySeconds: 3600, Keep: 500}, "every 1h0m0s keeping 24 on n1, every 1h0m0s keeping 500 on n2"},
 		{&client.BackupStatus{EverySeconds: 3600, Keep: 24, Elsewhere: true}, "the newest backup is not in the destination of n2"},
 	} {
@@ -237,7 +234,6 @@ func TestMissingBackupDestinations(t *testing.T) {
 		"all but an observer": {[]client.StatusNode{with("a", "leader"), without("o", "observer")}, ""},
 		"a joining node":      {[]client.StatusNode{with("a", "leader"), without("j", "joining")}, ""},
 		"a member is down":    {[]client.StatusNode{with("a", "leader"), {Name: "b"}}, ""},
-		"an older release":    {[]client.StatusNode{with("a", "leader"), {Name: "b", Role: "follower", Alive: true, Version: "0.1"}}, ""},
 	} {
 		got := ""
 		for _, check := range backups(c.nodes) {
@@ -367,21 +363,6 @@ func TestComparisonsNameWhatTheyLeftOut(t *testing.T) {
 	nodes[1].Durability, nodes[2].Role = "fsync", "observer"
 	if c := durability(nodes); c.Status != OK {
 		t.Errorf("an observer is down: %+v", c)
-	}
-	nodes[2].Alive = true
-	for _, c := range []Check{clocks(nodes), architectures(nodes)} {
-		if c.Status != Skip || !strings.HasSuffix(c.Seen, "; not checked: n3") {
-			t.Errorf("n3 is too old to report it: %+v", c)
-		}
-	}
-}
-
-// A member whose release doesn't report some settings must not appear to have passed their checks.
-func TestOlderMemberIsNotChecked(t *testing.T) {
-	nodes := []client.StatusNode{{Name: "n1", Alive: true, MachineMax: 4}, {Name: "n2", Alive: true, MachineMax: 3}, {Name: "n3", Alive: true}}
-	got := unchecked(nodes)
-	if len(got) != 2 || got[0].Of != "n2" || got[1].Of != "n3" || got[0].Status != Skip || !strings.Contains(got[0].Seen, "authentication") {
-		t.Errorf("%+v", got)
 	}
 }
 

@@ -15,7 +15,6 @@ func TestShortHistories(t *testing.T) {
 		"below a snapshot": {client.StatusNode{Alive: true, HistoryBytes: 2e9, SnapshotBytes: 2.1e9}, " 9GB "},
 		"as advised":       {client.StatusNode{Alive: true, HistoryBytes: 9e9, SnapshotBytes: 2.1e9}, ""},
 		"only an age":      {client.StatusNode{Alive: true, HistorySeconds: 3600, SnapshotBytes: 2.1e9}, ""},
-		"an older node":    {client.StatusNode{Alive: true, HistoryBytes: 2e9}, ""},
 	} {
 		checks := shortHistories([]client.StatusNode{c.node})
 		warned := len(checks) > 0

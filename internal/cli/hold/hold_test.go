@@ -2,7 +2,6 @@ package hold
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -13,15 +12,11 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/client"
-	"github.com/syncsh/syncsh/internal/codec"
-	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/secure"
 	"github.com/syncsh/syncsh/internal/server/node"
 	"github.com/syncsh/syncsh/internal/test/cluster"
 	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/internal/test/memnet"
-	"github.com/syncsh/syncsh/internal/wire"
-	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
 const shop = `
@@ -332,34 +327,6 @@ func TestHoldIsAudited(t *testing.T) {
 		defer s.mu.Unlock()
 		if n := strings.Count(s.log.String(), "what=hold user=may_deploy"); n != 1 {
 			t.Errorf("the hold has %d lines in the log, expected 1:\n%s", n, s.log.String())
-		}
-	})
-}
-
-// A node of an older release would close the connection, so it gets no hold. It still gets the chunk.
-func TestOlderNodeIsNotAsked(t *testing.T) {
-	memnet.Test(t, func(t *testing.T) {
-		old := &wiretest.Node{Welcome: wire.Welcome{Version: wire.HoldSince - 1, Cluster: "c1"}}
-		old.Handle = func(_ *wiretest.Conn, r wire.Request, b []byte) []byte {
-			values := codec.AppendUint(codec.AppendArrayLen(nil, 1), 7)
-			switch r.Op {
-			case wire.OpHold:
-				t.Error("the node was asked for a hold")
-			case wire.OpStatus:
-				status, _ := wire.EncodeNodeStatus(&wire.NodeStatus{Name: "n1", Leader: "n1", Role: "leader"})
-				values = codec.AppendBytes(codec.AppendArrayLen(nil, 1), status)
-			}
-			return wire.AppendReply(b, r.ID, command.AppendOK(nil, 1, values))
-		}
-		addr := memnet.Addrs(t, 1)[0]
-		old.StartOn(memnet.Listen(t, addr))
-		t.Cleanup(old.Stop)
-		h := New(cluster.Dial(t, client.Config{Addrs: []string{addr}}))
-		if _, err := h.Begin(t.Context()); !errors.Is(err, ErrUnsupported) {
-			t.Errorf("got %v, expected ErrUnsupported", err)
-		}
-		if _, err := h.Exec(t.Context(), "return", nil); err != nil {
-			t.Error(err)
 		}
 	})
 }

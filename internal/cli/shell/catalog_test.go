@@ -14,7 +14,7 @@ import (
 const catalogInstancesMax = 1000
 
 func TestManyInstances(t *testing.T) {
-	s, c, input := inventorySession(t, false, nil)
+	s, c, input := inventorySession(t, nil)
 	create := func(from, to int) int64 {
 		if got := input(fmt.Sprintf(`for i = %d, %d do object("p" .. i, "lock") end`, from, to)); got != "" {
 			t.Fatal(got)
@@ -51,7 +51,7 @@ func TestManyInstances(t *testing.T) {
 // An instance has the local methods of its prototype, even if the instance and the prototype are
 // declared in different scripts.
 func TestLocalMethodOfDeclaredInstance(t *testing.T) {
-	s, c, input := inventorySession(t, false, nil)
+	s, c, input := inventorySession(t, nil)
 	if _, _, err := c.Deploy(t.Context(), []command.Script{{Name: "doors.lua", Source: `object("front", "lock")`}}); err != nil {
 		t.Fatal(err)
 	}

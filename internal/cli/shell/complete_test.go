@@ -7,7 +7,7 @@ import (
 )
 
 func TestCompletionKnowsLongStringsAndComments(t *testing.T) {
-	s, cluster, _ := inventorySession(t, false, nil)
+	s, cluster, _ := inventorySession(t, nil)
 	for before, want := range map[string]bool{
 		`lock:acquire(--[[ name ) ]] `: true,
 		`lock:acquire([=[ ) ]=], `:     true,
@@ -29,7 +29,7 @@ func TestCompletionKnowsLongStringsAndComments(t *testing.T) {
 
 // After an index or a call, only the fields of that value are offered.
 func TestCompletionAfterIndex(t *testing.T) {
-	s, cluster, input := inventorySession(t, false, nil)
+	s, cluster, input := inventorySession(t, nil)
 	input(`local rows = {{state = 1}, ["a b"] = {{street = 2}}, [-1] = {step = 3}} who = 1`)
 	for before, want := range map[string]string{
 		`inv.rows[7].`:            "note who",

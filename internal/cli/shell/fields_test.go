@@ -33,22 +33,18 @@ function Inv.query:last() return #self.rows end`
 type meteredCluster struct {
 	*shelltest.Cluster
 	responseBytes atomic.Int64
-	oldNode       bool // act as an old node, which rejects Page and api.Catalog queries
 }
 
 func (c *meteredCluster) Do(op wire.Op, mode wire.Mode, timeout time.Duration, payload []byte, done func(command.Result, error)) {
-	if c.oldNode && op == wire.OpQuery && command.QueryKind(payload[1]) >= command.Page {
-		payload = append([]byte{payload[0], 99}, payload[2:]...)
-	}
 	c.Cluster.Do(op, mode, timeout, payload, func(r command.Result, err error) {
 		c.responseBytes.Add(int64(len(r.Values)))
 		done(r, err)
 	})
 }
 
-func inventorySession(t *testing.T, oldNode bool, pretty *Pretty) (*Session, *meteredCluster, func(string) string) {
+func inventorySession(t *testing.T, pretty *Pretty) (*Session, *meteredCluster, func(string) string) {
 	t.Helper()
-	c, out := &meteredCluster{Cluster: shelltest.New(), oldNode: oldNode}, shelltest.NewBuffer()
+	c, out := &meteredCluster{Cluster: shelltest.New()}, shelltest.NewBuffer()
 	if _, _, err := c.Deploy(context.Background(), []command.Script{{Name: "inv.lua", Source: inventoryScript}}); err != nil {
 		t.Fatal(err)
 	}
@@ -101,21 +97,19 @@ func TestReadsCostWhatTheyUse(t *testing.T) {
 		{"local t = inv.rows inv:rename(1, 'new') return t[1].who, inv.rows[1].who", "\"w1\"\n\"new\"", all},
 		{"inv.rows[inv:rename(2, 'new')].who", "w2", all},
 	}
-	for _, old := range []bool{false, true} {
-		_, c, input := inventorySession(t, old, nil)
-		for _, k := range cases {
-			if got := input(k.src); got != k.want {
-				t.Errorf("old node %v: %s\n got %.200q\nwant %q", old, k.src, got, k.want)
-			} else if n := c.responseBytes.Load(); !old && n > k.bytesMax {
-				t.Errorf("%s: read %d bytes, want at most %d", k.src, n, k.bytesMax)
-			}
+	_, c, input := inventorySession(t, nil)
+	for _, k := range cases {
+		if got := input(k.src); got != k.want {
+			t.Errorf("%s\n got %.200q\nwant %q", k.src, got, k.want)
+		} else if n := c.responseBytes.Load(); n > k.bytesMax {
+			t.Errorf("%s: read %d bytes, want at most %d", k.src, n, k.bytesMax)
 		}
 	}
 }
 
 func TestLargeTablesPrintLikeCopies(t *testing.T) {
 	effort.Long(t)
-	s, _, input := inventorySession(t, false, nil)
+	s, _, input := inventorySession(t, nil)
 	for _, json := range []bool{false, true} {
 		s.JSON.Store(json)
 		for _, path := range []string{"inv.rows", "inv.mixed"} {
@@ -127,7 +121,7 @@ func TestLargeTablesPrintLikeCopies(t *testing.T) {
 }
 
 func TestTerminalShowsFirstPage(t *testing.T) {
-	s, c, input := inventorySession(t, false, &Pretty{Width: func() int { return 80 }})
+	s, c, input := inventorySession(t, &Pretty{Width: func() int { return 80 }})
 	for _, src := range []string{"inv", "inv.rows"} {
 		if got := input(src); !strings.Contains(got, cutText) || c.responseBytes.Load() > 2*scan.PageBytes {
 			t.Errorf("%s: read %d bytes for %.200q", src, c.responseBytes.Load(), got)
@@ -143,7 +137,7 @@ func TestTerminalShowsFirstPage(t *testing.T) {
 // loop must continue and see the new value. If the loop has already read the row, the loop must
 // fail.
 func TestLoopAfterVersionIsLost(t *testing.T) {
-	_, _, input := inventorySession(t, false, nil)
+	_, _, input := inventorySession(t, nil)
 	const loop = `n = 0 for i, row in pairs(inv.rows) do n, last = n + 1, row.who if i == 1 then inv:rename(%d, "new") end end return n, last`
 	if got := input(fmt.Sprintf(loop, 3000)); got != "3000\n\"new\"" {
 		t.Errorf("a change ahead of the loop: %s", got)

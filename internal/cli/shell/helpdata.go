@@ -31,7 +31,7 @@ func (s *Session) printTables(name string) {
 		tables = append(tables, "...")
 	}
 	switch {
-	case command.Unsupported(err), s.sched.current.ctx.Err() != nil:
+	case hasCode(err, command.CodeDenied), s.sched.current.ctx.Err() != nil:
 	case err != nil:
 		s.writeLine("  the tables can't be listed: " + ErrorText(err, false))
 	case len(tables) > 0:

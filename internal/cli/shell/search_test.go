@@ -119,7 +119,7 @@ func TestTableFiltersAndSorts(t *testing.T) {
 
 // At a terminal, .table searches all pages of a table, but keeps only the rows that it shows.
 func TestTableSearchesALargeTable(t *testing.T) {
-	s, _, input := inventorySession(t, false, &Pretty{Width: func() int { return 60 }})
+	s, _, input := inventorySession(t, &Pretty{Width: func() int { return 60 }})
 	if err := s.Table(t.Context(), "input", 1, `inv.rows who | where KEY % 10 == 0 | sort KEY desc`); err != nil {
 		t.Fatal(err)
 	}

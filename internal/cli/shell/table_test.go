@@ -10,7 +10,7 @@ import (
 )
 
 func TestTableFitsTheTerminal(t *testing.T) {
-	s, _, input := inventorySession(t, false, &Pretty{Width: func() int { return 34 }})
+	s, _, input := inventorySession(t, &Pretty{Width: func() int { return 34 }})
 	for src, want := range map[string]string{
 		`{}`: "(0 rows)",
 		`{ann = {n = 7, tags = {1}}, bob = {n = 120}, cy = true}`:  "KEY  VALUE    n  tags\nann           7  {1}\nbob         120\ncy   true\n(3 rows)",
@@ -32,7 +32,7 @@ func TestTableFitsTheTerminal(t *testing.T) {
 }
 
 func TestTableKeepsKeysAndChosenColumns(t *testing.T) {
-	s, _, input := inventorySession(t, false, &Pretty{Width: func() int { return 24 }})
+	s, _, input := inventorySession(t, &Pretty{Width: func() int { return 24 }})
 	input(`r = {{a = 1, b = 2, ["c d"] = 3, 4}}`)
 	const key = "parcel-00000000000000000001"
 	for _, c := range []struct{ src, want string }{
@@ -58,7 +58,7 @@ func TestTableKeepsKeysAndChosenColumns(t *testing.T) {
 }
 
 func TestTableReadsWhatItShows(t *testing.T) {
-	s, cluster, input := inventorySession(t, false, &Pretty{Width: func() int { return 60 }})
+	s, cluster, input := inventorySession(t, &Pretty{Width: func() int { return 60 }})
 	cluster.responseBytes.Store(0)
 	if err := s.Table(t.Context(), "input", 1, "inv.rows"); err != nil {
 		t.Fatal(err)

@@ -86,7 +86,7 @@ func TestCountAndLimitKeepOnlyTheirResult(t *testing.T) {
 
 // A terminal shows 50 rows, but _ has all. A variable keeps the value that it had for the search.
 func TestLastResultHasEveryRow(t *testing.T) {
-	s, _, input := inventorySession(t, false, &Pretty{Width: func() int { return 60 }})
+	s, _, input := inventorySession(t, &Pretty{Width: func() int { return 60 }})
 	for argument, want := range map[string]string{
 		`inv.rows who | where KEY % $step == 0`: "300 w3000",
 		`inv.rows | sort KEY desc | limit 70`:   "70 w2931",

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/syncsh/syncsh/client"
-	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/wire"
 )
@@ -128,29 +127,5 @@ func TestSuspendedSchemaRulesOutNoColumn(t *testing.T) {
 	}
 	if got, want := f.piped("?shop"), "schema Shop (not checked until the next deploy of shop.lua):"; !strings.Contains(got, want) {
 		t.Errorf("got %s, want it to contain %s", got, want)
-	}
-}
-
-// An older node counts a query for schemas as denied, so it gets one only if a script has that word.
-func TestNodeWithoutSchemas(t *testing.T) {
-	f := newFixture(t, "club", club)
-	refused := 0
-	f.before = func(query []byte) error {
-		d := codec.NewDecoder(query)
-		if kind, _ := command.DecodeQueryKind(&d); kind != command.ListSchemas {
-			return nil
-		}
-		refused++
-		return &command.Error{Code: command.CodeDenied, Message: "unknown query"}
-	}
-	f.check(`select max(fee), (select max(any) from club.fines) from club.members`, "7.5,null")
-	if refused > 0 {
-		t.Error("the node was asked for schemas")
-	}
-	_, _, err := f.client.Deploy(f.ctx, []client.Script{{Name: "other.lua", Source: `object "schema"`}})
-	f.must(err)
-	f.check(`select max(fee), (select max(any) from club.fines) from club.members`, "7.5,null")
-	if refused != 1 {
-		t.Errorf("the node was asked for schemas %d times, want once", refused)
 	}
 }

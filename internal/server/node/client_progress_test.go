@@ -84,13 +84,13 @@ func TestChunksLeaveInOrder(t *testing.T) {
 	must(err)
 	n := &Node{store: replica.NewStore(dir, replica.Fsync, luafsm.Options{})}
 	p := &peer{node: n, id: 2}
-	p.control = peerChannel{peer: p, out: newOutbox(), version: wire.Version}
+	p.bulk = peerChannel{peer: p, out: newOutbox(), bulk: true, version: wire.Version}
 	fs.laterReads = make(chan struct{}, parts-1)
 	for offset := range uint64(parts) {
 		n.sendChunk(p, raft.Message{Kind: raft.MsgSnapshot, To: 2, Snapshot: &raft.SnapshotChunk{Meta: meta, Offset: offset, Length: 1}})
 	}
 	n.group.Wait()
-	r := wire.NewReader(bytes.NewReader(p.control.out.buf), wire.FrameBytesMax)
+	r := wire.NewReader(bytes.NewReader(p.bulk.out.buf), wire.FrameBytesMax)
 	for offset := range uint64(parts) {
 		frame, err := r.Next()
 		must(err)

@@ -51,15 +51,13 @@ func fakePeer(t *testing.T, version int) (addr string, frames <-chan channelFram
 	return l.Addr().String(), received
 }
 
-// A node normally opens two connections, called channels, to each peer. A peer that speaks protocol
-// version 4 understands neither a second connection nor pings, and would disconnect. With such a
-// peer, the node must use a single connection and send no pings.
-func TestChannelsFollowTheProtocolVersion(t *testing.T) {
+// A node opens two connections, called channels, to each peer, and sends each message on the right one.
+func TestMessagesTakeTheirChannel(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		n := startNode(t, Config{Name: "n1", Addr: memnet.Addrs(t, 1)[0], Expect: 1})
 		defer n.Kill()
 		await(t, n)
-		for _, version := range []int{4, 5} {
+		for version := wire.Spoken().Lowest; version <= wire.Version; version++ {
 			addr, frames := fakePeer(t, version)
 			n.book.heard(raft.ID(version), "other", addr)
 			p := n.newPeer(raft.ID(version))
@@ -67,7 +65,7 @@ func TestChannelsFollowTheProtocolVersion(t *testing.T) {
 			for seen, deadline := map[raft.MessageKind]bool{}, time.Now().Add(patience); len(seen) < 2; {
 				select {
 				case f := <-frames:
-					if want := version == 5 && f.IsBulk(); f.bulk != want || (f.Ping != nil && version == 4) {
+					if f.bulk != f.IsBulk() {
 						t.Fatalf("protocol %d: received %+v", version, f)
 					}
 					if f.Raft != nil {

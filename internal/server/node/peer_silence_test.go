@@ -15,9 +15,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// A node closes a peer's connection that delivers nothing. But peers of older releases send no
-// keepalives, so their idle connections must stay open.
-func TestOnlyPeersWithKeepalivesAreClosedForSilence(t *testing.T) {
+// A node closes a peer's connection that delivers nothing.
+func TestSilentPeerIsClosed(t *testing.T) {
 	for version := wire.Spoken().Lowest; version <= wire.Version; version++ {
 		memnet.Run(t, fmt.Sprint(version), func(t *testing.T) {
 			n := startNode(t, Config{Name: "n1", Addr: memnet.Addrs(t, 1)[0], Expect: 1})
@@ -36,8 +35,8 @@ func TestOnlyPeersWithKeepalivesAreClosedForSilence(t *testing.T) {
 			}
 			conn.SetReadDeadline(time.Now().Add(4 * silenceMax))
 			_, err = io.Copy(io.Discard, conn)
-			if open, want := os.IsTimeout(err), version < wire.AliveSince; open != want {
-				t.Errorf("the idle connection is open: %v, want %v", open, want)
+			if os.IsTimeout(err) {
+				t.Error("the idle connection is still open")
 			}
 		})
 	}

@@ -129,7 +129,7 @@ func (r *Replica) requestEntry() {
 }
 
 // isEntryRequest reports whether a forwarded request comes from requestEntry. It has no id, unlike
-// those of clients, who may not propose a tick. An older leader rejects it like theirs.
+// those of clients, who may not propose a tick.
 func isEntryRequest(req *wire.Request) bool {
 	return req.ID == 0 && req.Op == wire.OpPropose && bytes.Equal(req.Payload, tickCommand)
 }

@@ -7,7 +7,6 @@ import (
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/wire"
-	"github.com/syncsh/syncsh/raft"
 )
 
 func holdRequest(id uint64) wire.Request {
@@ -67,13 +66,4 @@ func TestHoldDelaysNoCallTwice(t *testing.T) {
 	if !o.r.holding() {
 		t.Error("the second hold has not begun")
 	}
-}
-
-// A follower can't send a hold to a leader of an older release, and says so at once.
-func TestHoldBeforeTheUpgrade(t *testing.T) {
-	o := newTestReplica(t, 3)
-	o.becomeFollower()
-	o.r.send = func(_ raft.ID, m wire.PeerMessage) bool { return m.Since() < wire.HoldSince }
-	o.r.Submit(o, holdRequest(1))
-	o.wantResponses("1 bad_argument")
 }

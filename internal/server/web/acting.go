@@ -14,8 +14,7 @@ const (
 	// proxy sets the header while its visitors control the URL and the body.
 	actingHeader = "Syncsh-As"
 	// proxyPrefix starts a proxy's form of that header: %proxy "NAME". The name is not
-	// percent-encoded, and the quotes keep spaces at its ends. Older nodes reject the prefix as an
-	// invalid escape.
+	// percent-encoded, and the quotes keep spaces at its ends.
 	proxyPrefix = `%proxy `
 	// expectedHeader makes a request fail unless it acts for the user named there. A page needs
 	// it, because its browser attaches whichever credentials are current.
@@ -23,8 +22,8 @@ const (
 )
 
 // parseActing sets the name that a request acts for, if any. A request that means to act for
-// somebody must never run as the bare login, so an empty header is an error. Older nodes
-// ignore the header, but reject the parameter acting=true, which requires it.
+// somebody must never run as the bare login, so an empty header is an error. So is a missing
+// one with the parameter acting=true, since a proxy may have removed it.
 func (o *options) parseActing(header http.Header, query url.Values) (err error) {
 	given, declared := header.Values(actingHeader), query["acting"]
 	switch {

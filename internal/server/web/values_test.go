@@ -45,11 +45,10 @@ func TestLargeIntegers(t *testing.T) {
 			t.Fatalf("%d: got %s, want %s", first+i, lines[i], want)
 		}
 	}
-	// The TypeScript client of release 0.1 sends 2^60 as 1152921504606847000, which is how
-	// JavaScript prints it. The server accepts such an inexact integer only from that client, which
-	// it recognizes by the exact text "timeout=3000ms" in the URL.
-	s.expect(200, `/\[1152921504606846976\]`, "POST /v1/calls?timeout=3000ms", `["e","any",1152921504606847000]`)
-	s.expect(200, `/can't hold`, "POST /v1/calls?timeout=3.0s", `["e","any",1152921504606847000]`)
+	// An integer that a Lua number can't hold is refused, however the timeout is spelt.
+	for _, timeout := range []string{"3s", "3000ms"} {
+		s.expect(200, `/can't hold`, "POST /v1/calls?timeout="+timeout, `["e","any",1152921504606847000]`)
+	}
 }
 
 func TestPathArgumentsFollowAnnotations(t *testing.T) {

@@ -22,7 +22,7 @@ var formats = []struct{ row, file, constant string }{
 }
 
 // The version numbers in docs/internals/FORMATS.md must match the constants in the code. The test checks the
-// document's table of formats, and the sentence that states the network protocols' version.
+// document's table of formats, and the version of the greeting.
 func TestFormatVersions(t *testing.T) {
 	b, err := os.ReadFile("../../../docs/internals/FORMATS.md")
 	if err != nil {
@@ -42,11 +42,8 @@ func TestFormatVersions(t *testing.T) {
 			t.Errorf("%s: docs/internals/FORMATS.md says version %d, %s of %s is %d", f.row, got, f.constant, f.file, want)
 		}
 	}
-	wire := strconv.Itoa(constantIn(t, "internal/wire/version.go", "Version"))
-	for _, text := range []string{"Both protocols have version " + wire + ".", "| version of the greeting, 4 |"} {
-		if !strings.Contains(doc, text) {
-			t.Errorf("docs/internals/FORMATS.md does not say %q", text)
-		}
+	if text := "| version of the greeting, 4 |"; !strings.Contains(doc, text) {
+		t.Errorf("docs/internals/FORMATS.md does not say %q", text)
 	}
 }
 

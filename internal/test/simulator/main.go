@@ -22,8 +22,8 @@
 //   - unequal election timeouts and, in every eighth seed, round trips of up to 500 ms and links of 10 or 20
 //     Mbit/s.
 //
-// Every second seed also restarts in-memory nodes too quickly for their cluster to survive, with partitions, a
-// model of gossip, and nodes that behave as release 0.4 does.
+// Every second seed also restarts in-memory nodes too quickly for their cluster to survive, with partitions and a
+// model of gossip.
 //
 // Otherwise at most one member at a time has lost acknowledged data. A run fails if too few calls succeed or a
 // class of faults is too rare.

@@ -53,15 +53,15 @@ func (r *restarts) start(name, addr string) {
 	r.started++
 	id := raft.ID(r.rng.IntN(1000)+1)*1000 + r.started // the order of IDs decides who bootstraps
 	n := &newcomer{
-		r: r, name: name, meta: gossip.Meta{ID: id, Addr: addr, Expect: r.expect, Legacy: r.mixed && r.rng.IntN(8) == 0},
-		boot: gossip.NewAskingBootstrap(gossip.BootstrapState{}), rumors: map[string]rumor{}, knows: map[raft.ID]bool{},
+		r: r, name: name, meta: gossip.Meta{ID: id, Addr: addr, Expect: r.expect},
+		boot: gossip.NewBootstrap(gossip.BootstrapState{}), rumors: map[string]rumor{}, knows: map[raft.ID]bool{},
 	}
 	if i := slices.IndexFunc(r.running, func(o *newcomer) bool { return o.meta.Addr == addr }); i >= 0 {
 		r.running[i] = n
 	} else {
 		r.running = append(r.running, n)
 	}
-	r.log("%v starts at %s, of release 0.4: %v", n, addr, n.meta.Legacy)
+	r.log("%v starts at %s", n, addr)
 	n.gossip()
 }
 
@@ -101,11 +101,7 @@ func (n *newcomer) rumor() rumor {
 	if n.Process != nil {
 		n.publishSeats()
 	}
-	said := rumor{gossip.Member{Name: n.name, Meta: n.meta}, n.r.Now, slices.Collect(maps.Keys(n.knows))}
-	if n.meta.Legacy {
-		said.Meta.Seats, said.Meta.Heard = "", ""
-	}
-	return said
+	return rumor{gossip.Member{Name: n.name, Meta: n.meta}, n.r.Now, slices.Collect(maps.Keys(n.knows))}
 }
 
 // publishSeats mirrors the node's method seats.
@@ -130,20 +126,11 @@ func (n *newcomer) hear(said rumor) {
 	}
 }
 
-// members returns the other nodes as this one sees them. A node of release 0.4 can't read seats,
-// and takes no notice of a dead member's cluster.
+// members returns the other nodes as this one sees them.
 func (n *newcomer) members() (list []gossip.Member) {
 	for _, name := range slices.Sorted(maps.Keys(n.rumors)) {
 		m := n.rumors[name].Member
 		m.Alive = n.r.Now-n.rumors[name].at < deadAfter
-		if n.meta.Legacy {
-			m.Meta.Seats = ""
-			m.Meta.Heard = ""
-			m.Meta.Legacy = true
-			if !m.Alive && m.Meta.Cluster != "" {
-				continue
-			}
-		}
 		list = append(list, m)
 	}
 	return list
@@ -151,11 +138,9 @@ func (n *newcomer) members() (list []gossip.Member) {
 
 // decide executes the node's next bootstrap decisions.
 func (n *newcomer) decide() {
-	if !n.meta.Legacy {
-		for _, said := range n.rumors {
-			for _, id := range said.members {
-				n.knows[id] = true
-			}
+	for _, said := range n.rumors {
+		for _, id := range said.members {
+			n.knows[id] = true
 		}
 	}
 	d := n.boot.Decide(n.name, n.meta, n.members())
@@ -177,7 +162,7 @@ func (n *newcomer) decide() {
 	case d.Kind == gossip.Found:
 		n.r.checkBootstrap(n, d.Cluster)
 		n.belong(d.Cluster, d.Config)
-	case d.Kind == gossip.Join, d.Kind == gossip.Ask && n.meta.Legacy:
+	case d.Kind == gossip.Join:
 		n.belong(d.Cluster, raft.Configuration{})
 	case d.Kind == gossip.Ask:
 		n.wanted = d.Cluster

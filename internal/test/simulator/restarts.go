@@ -30,7 +30,7 @@ type restarts struct {
 	rng *rand.Rand
 
 	expect int
-	// mixed adds nodes of release 0.4, and nodes at other addresses. Whether a cluster may be
+	// mixed adds nodes at other addresses. Whether a cluster may be
 	// bootstrapped can then be undecidable, so only safety is checked.
 	mixed   bool
 	running []*newcomer     // one node for each address

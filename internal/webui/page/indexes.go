@@ -9,9 +9,9 @@ import (
 )
 
 // indexes describes each of an object's declared indexes.
-func (c *Console) indexes(ctx context.Context, d *command.Description, object string) (texts []string, err error) {
+func (c *Console) indexes(ctx context.Context, object string) (texts []string, err error) {
 	query := func(q []byte) (command.Result, error) { return c.client.Exec(ctx, wire.OpQuery, wire.Stale, q) }
-	list, err := api.Indexes(query, d, object)
+	list, err := api.Indexes(query, object)
 	for _, ix := range list {
 		texts = append(texts, ix.String())
 	}
