@@ -5,7 +5,6 @@ import (
 
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
-	"github.com/syncsh/syncsh/internal/lua/lualib"
 	"github.com/syncsh/syncsh/luafsm/state"
 	lua "github.com/yuin/gopher-lua"
 )
@@ -46,7 +45,7 @@ func (x *exec) errorText(v lua.LValue) string {
 	case lua.LString:
 		s = string(v)
 	case lua.LNumber:
-		s = lualib.FormatNumber(float64(v))
+		s = x.limits.notation().Format(float64(v))
 	default:
 		s = "(error object is a " + typeName(v) + " value)"
 		if t, ok := state.TableOf(v); ok {

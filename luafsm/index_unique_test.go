@@ -21,5 +21,5 @@ func TestPreviewsNameDuplicateRows(t *testing.T) {
 	deploy := deployIndexed("shop", byEmail)
 	r.buildFor(deploy)
 	r.expectPart("the dry run of a deploy", show(decodeResult(t, r.m.DryRun(deploy, r.clock, nil))), exact)
-	r.mustRefuse(deploy, "rows 1.7000000001235e+15 and")
+	r.mustRefuse(deploy, exact)
 }

@@ -1,6 +1,7 @@
 package luafsm
 
 import (
+	"github.com/syncsh/syncsh/internal/lua/lualib"
 	"github.com/syncsh/syncsh/internal/lua/luastd"
 	"github.com/syncsh/syncsh/luafsm/state"
 	lua "github.com/yuin/gopher-lua"
@@ -16,6 +17,16 @@ var basics = luastd.Basics(hostOf)
 
 func (x *exec) toString(v lua.LValue) string { return luastd.ToString(host{x}, x.L, v) }
 
+// notation says how numbers become strings. It is the cluster's rule and not a script's, or two scripts
+// would spell one key differently.
+func (l *limits) notation() lualib.Notation {
+	if l.has(quirkRoundedIntegers) {
+		return lualib.FourteenDigits
+	}
+	return lualib.AllDigits
+}
+
+func (h host) Notation() lualib.Notation        { return h.limits.notation() }
 func (h host) Call(nargs, nresults int)         { h.call(nargs, nresults) }
 func (h host) Place(level int) string           { return placeAt(h.position(level)) }
 func (h host) Memory(n int) error               { return h.memory(n) }

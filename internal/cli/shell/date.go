@@ -48,7 +48,7 @@ func (s *Session) luaTime(l *lua.LState) int {
 	const required = -1
 	date := l.CheckTable(1)
 	field := func(name string, fallback int) int {
-		if text, ok := luastd.Text(date.RawGetString(name)); ok {
+		if text, ok := luastd.Text(lualib.AllDigits, date.RawGetString(name)); ok {
 			if n, ok := lualib.ParseNumber(text); ok {
 				return int(n)
 			}

@@ -33,7 +33,7 @@ func TestInputs(t *testing.T) {
 		{"locals stay", "local a, b = 1\nprint(a, b)\nlocal function f() return a end\nf()", "1\tnil\n1"},
 		{"query and field", "counter:inc()\ncounter:get()\ncounter.value", "1\n1\n1"},
 		{"several values", "counter:two()", "1\n2"},
-		{"printed numbers", "print(0.1 + 0.2, 1e15)", "0.3\t1e+15"},
+		{"printed numbers", "print(0.1 + 0.2, 1e15)", "0.3\t1000000000000000"},
 		{"nothing", "x = 1\n-- a comment\n", ""},
 		{"nested field", "kv.data.x\nkv.data", "red\n{x = \"red\", y = {1, 2}}"},
 		{"pairs", "for k, v in pairs(kv.data) do print(k, v) end\nfor k in pairs(counter) do print(k) end", "x\tred\ny\t{1, 2}\nvalue"},

@@ -17,6 +17,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/diag"
+	"github.com/syncsh/syncsh/internal/lua/lualib"
 	"github.com/syncsh/syncsh/internal/lua/luastd"
 )
 
@@ -295,7 +296,7 @@ func (b *ioLibrary) write(l *lua.LState, f *file) int {
 	}
 	var all strings.Builder
 	for i := 1; i <= l.GetTop(); i++ {
-		text, ok := luastd.Text(l.Get(i))
+		text, ok := luastd.Text(lualib.AllDigits, l.Get(i))
 		if !ok {
 			l.TypeError(i, lua.LTString)
 		}

@@ -90,7 +90,7 @@ func TestGolden(t *testing.T) {
 	})
 	run("random", func(r *Rand, h goldenHash) { h.float(r.Float64()); h.float(float64(r.Int(-3, 1<<40))) })
 	run("number text", func(r *Rand, h goldenHash) {
-		s := FormatNumber(anyFloat(r)) + " " + FormatNumber(moderateFloat(r))
+		s := FourteenDigits.Format(anyFloat(r)) + " " + FourteenDigits.Format(moderateFloat(r))
 		h.Write([]byte(s))
 		f, _ := ParseNumber(s[:strings.IndexByte(s, ' ')])
 		h.float(f)

@@ -58,7 +58,7 @@ func toString(h Host, l *lua.LState) int {
 
 // ToString implements tostring(v).
 func ToString(h Host, l *lua.LState, v lua.LValue) string {
-	if s, ok := Text(v); ok {
+	if s, ok := Text(h.Notation(), v); ok {
 		return s
 	}
 	f := h.Metamethod(v, "__tostring")

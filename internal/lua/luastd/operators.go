@@ -30,7 +30,7 @@ func concat(h Host, l *lua.LState) int {
 		case lua.LString:
 			buf = append(buf, v...)
 		case lua.LNumber:
-			buf = lualib.AppendNumber(buf, float64(v))
+			buf = h.Notation().Append(buf, float64(v))
 		}
 	}
 	return Push(l, lua.LString(buf))
@@ -51,8 +51,8 @@ func concatValues(h Host, l *lua.LState, n int) int {
 	for i := n - 1; i >= 1; i-- {
 		left := l.Get(i)
 		h.Must(h.Steps(2 * TextSteps))
-		a, okA := Text(left)
-		b, okB := Text(right)
+		a, okA := Text(h.Notation(), left)
+		b, okB := Text(h.Notation(), right)
 		if okA && okB {
 			h.Must(h.Bytes(len(a) + len(b)))
 			right = lua.LString(a + b)

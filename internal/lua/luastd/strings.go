@@ -159,7 +159,7 @@ func replacement(h Host, v lua.LValue) (text string, keep bool, err error) {
 	if !lua.LVAsBool(v) {
 		return "", true, nil
 	}
-	s, ok := Text(v)
+	s, ok := Text(h.Notation(), v)
 	if !ok {
 		h.Throw("invalid replacement value (a %s)", h.TypeName(v))
 	}

@@ -219,15 +219,15 @@ var clientCases = []struct{ name, lua, want string }{
 	{"numbers written to a file", `
 		local name = os.tmpname()
 		io.output(name)
-		io.write(0.1 + 0.2, " ", 1e15)
-		io.output():write(" ", 2^53)
+		io.write(0.1 + 0.2, " ", 1e16)
+		io.output():write(" ", 2^54)
 		io.close()
 		io.output(io.stdout)
 		local f = io.open(name)
 		local s = f:read("*a")
 		f:close()
 		os.remove(name)
-		return s`, "0.3 1e+15 9.007199254741e+15"},
+		return s`, "0.3 1e+16 1.8014398509482e+16"},
 	{"items taken off the end and the middle", `
 		local t = {1, 2, 3, 4, 5, 6, nil, nil}
 		t[6] = nil

@@ -74,6 +74,23 @@ var differences = []difference{
 		},
 	},
 	{
+		description: "An integer up to 2^53 becomes a string with all its digits",
+		reason:      "Lua 5.1 keeps 14, so two ids could make one key",
+		wantResults: map[string]string{
+			`tostring(1e14)`:                      `"100000000000000"`,
+			`tostring(123456789012345)`:           `"123456789012345"`,
+			`tostring(1e15)`:                      `"1000000000000000"`,
+			`tostring(2^53)`:                      `"9007199254740992"`,
+			`tostring(-2^53)`:                     `"-9007199254740992"`,
+			`tostring(999999999999999)`:           `"999999999999999"`,
+			`1e15 .. ""`:                          `"1000000000000000"`,
+			`2^53 .. "|" .. 1/3`:                  `"9007199254740992|0.33333333333333"`,
+			`100000000000000 .. ""`:               `"100000000000000"`,
+			`1e14 .. ""`:                          `"100000000000000"`,
+			`table.concat({1.5, "a", 1e15}, " ")`: `"1.5 a 1000000000000000"`,
+		},
+	},
+	{
 		description: "-0 prints as `0`, and NaN always as `nan`",
 		reason:      "in Lua 5.1 the sign depends on the CPU and the C library",
 		wantResults: map[string]string{

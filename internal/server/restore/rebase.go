@@ -15,8 +15,8 @@ import (
 // the state's age multiplied by a rate that no cluster can reach. The skip grows with time,
 // so a second restore of the same backup starts above the first.
 //
-// Lua prints only 14 digits of a number. At the full rate, identifiers would exceed 14
-// digits within months, so a lower rate applies after a week.
+// Machine versions up to 14 print only 14 digits of a number. At the full rate, identifiers
+// would exceed that within months, so a lower rate applies after a week.
 const (
 	skipPerMs     = 5_000
 	skipPerMsLate = 100
