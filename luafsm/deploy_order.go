@@ -91,7 +91,9 @@ func (p *preparation) beforeUse(o *object) {
 		return
 	}
 	if p.pending[o.name] != nil {
-		p.err = x.outsidePortion(remedyDeploy, func() error { return p.prepare(o.name) })
+		p.err = x.outsidePortion(remedyDeploy, func() error {
+			return x.outsideSavepoints(func() error { return p.prepare(o.name) })
+		})
 		if p.err == nil {
 			x.object = user
 		}

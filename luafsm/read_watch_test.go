@@ -93,7 +93,7 @@ func TestWatchCalls(t *testing.T) {
 	r.watchPath("t")
 	call := func(m string, a ...any) []byte { return command.AppendCall(nil, 0, 0, "t", m, args(a...)) }
 	r.apply(call("inc"), call("fail"), call("inc"), call("caught"))
-	r.expect("a batch", r.lastChanges(), "3 t[n]=2; 5 t[n]=3; 6 t[n]=51")
+	r.expect("a batch", r.lastChanges(), "3 t[n]=2; 5 t[n]=3; 6 t[n]=4")
 	r.expect("they are given once", r.lastChanges(), "")
 	r.call("t", "fail")
 	r.expect("rolled back", r.lastChanges(), "")

@@ -25,8 +25,9 @@ type TimerDelay struct {
 	Seconds float64
 }
 
-// noteDelay records a new timer for TimerCall.Next.
+// noteDelay records a new timer for TimerCall.Next, and for a trace.
 func (x *exec) noteDelay(id int64, seconds float64) {
+	x.timersSet++
 	if x.soonest.ID == 0 || seconds < x.soonest.Seconds {
 		x.soonest = TimerDelay{ID: id, Seconds: seconds}
 	}

@@ -72,6 +72,9 @@ func TestTraceRows(t *testing.T) {
 			want: `send = function; * emit("sold", 1); * after(1, "run")`},
 		{name: "failed effect", body: `pcall(function() after(1, "none") end)`,
 			want: `+ function(); ! raises "t.lua:4: after: t has no replicated method 'none'"`},
+		{name: "caught error", body: `local id = after(1, "run") pcall(function() self.n = 5 cancel(id) after(2, "run") emit("a") emit("b") error("no", 0) end)`,
+			want: `* after(1, "run"); id = 1; + function(); * t.n  1 -> 5; id is 1; * cancel(1); * after(2, "run"); * emit("a"); * emit("b"); ! raises "no"; ` +
+				`* takes back 1 timer, 1 cancellation, 2 events; * t.n  5 -> 1`},
 		{name: "exact values", body: `return 0.1 + 0.2, "é\0001\27\255\n\"", {1, [3] = 3, ["a b"] = true}`,
 			want: `returns 0.30000000000000004, "é\0001\027\255\n\"", {1, [3] = 3, ["a b"] = true}`},
 		{name: "spelling", body: `self.cart["end"] = 1 / 0 self.cart[1700000000123456] = 1`,

@@ -1,6 +1,8 @@
 package luafsm
 
 import (
+	"strings"
+
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/luafsm/internal/tracerows"
 	"github.com/syncsh/syncsh/luafsm/state"
@@ -95,6 +97,28 @@ func (t *lineTracer) noteEffects(c *tracedCall) {
 	}
 	t.writes = writeCount{}
 	t.effect = ""
+}
+
+// beforeRestore returns to the line of a pcall that has caught an error, so that the restored writes appear there.
+// It adds a row for the timers and events, which no witness reports.
+func (t *lineTracer) beforeRestore(timers, cancelled, events int) {
+	t.leave(t.m.calls)
+	if len(t.calls) == 0 || t.top().collapsed != nil {
+		return
+	}
+	var undone []string
+	if timers > 0 {
+		undone = append(undone, tracerows.HowMany(timers, "timer"))
+	}
+	if cancelled > 0 {
+		undone = append(undone, tracerows.HowMany(cancelled, "cancellation"))
+	}
+	if events > 0 {
+		undone = append(undone, tracerows.HowMany(events, "event"))
+	}
+	if len(undone) > 0 {
+		t.noteStored(t.top(), 1, "takes back "+strings.Join(undone, ", "))
+	}
 }
 
 // A writeCount counts the writes of one instruction, and those to the state that are not shown.

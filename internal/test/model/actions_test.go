@@ -41,6 +41,7 @@ var actions = []action{
 	{"draw", 2, func(g *generator) []byte { return g.call("draw") }},
 	{"churn", 12, func(g *generator) []byte { return g.call("churn", 1+g.IntN(8)) }},
 	{"churn and fail", 3, func(g *generator) []byte { return g.call("churn", 4, pick(g, "", "error", "cycle", "budget", "stack")) }},
+	{"catch an error", 8, func(g *generator) []byte { return g.call("attempt", 1+g.IntN(4), g.IntN(4) > 0, 250*g.IntN(12)) }},
 	{"mark", 4, func(g *generator) []byte { return g.call("set_mark", pick[any](g, 1, "a", "b", true)) }},
 	{"shrink", 1, func(g *generator) []byte { return g.call("shrink") }},
 	{"arm", 16, func(g *generator) []byte {

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"bytes"
 	"flag"
 	"fmt"
 	"slices"
@@ -45,6 +46,7 @@ var requiredSituations = map[string]func(s step) bool{
 	"a postponed call":              func(s step) bool { return s.result.Code == command.CodeOverloaded },
 	"a full quota":                  func(s step) bool { return strings.Contains(s.result.Message, "quota exceeded") },
 	"a mistyped argument":           func(s step) bool { return strings.Contains(s.result.Message, "rows[2].n: expected integer") },
+	"a caught error":                func(s step) bool { return bytes.Contains(s.result.Values, []byte("caught: ")) },
 	"a private method":              func(s step) bool { return strings.Contains(s.result.Message, "is private") },
 	"a conflicting deploy":          func(s step) bool { return strings.HasSuffix(s.result.Message, command.Conflict) },
 	"an evicted session":            func(s step) bool { return s.evictedSessions > 0 || *version < 5 },

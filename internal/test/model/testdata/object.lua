@@ -70,6 +70,20 @@ function T.replicated:churn(n, failure)
   return seen
 end
 
+-- Does a little of everything under pcall, and then raises an error or not.
+function T.replicated:attempt(n, fails, ms)
+  junk.change(self, 1)
+  local ok, problem = pcall(function()
+    self:disarm()
+    self:arm("ring", ms)
+    self:pay(1, n)
+    pcall(self.churn, self, n, random(2) == 1 and "error" or nil)
+    self:churn(n, fails and "error" or nil)
+  end)
+  items.change(self)
+  return ok or "caught: " .. tostring(problem)
+end
+
 -- Timers report by events when they are set, cancelled and fired.
 function T.replicated:arm(method, ms)
   local due = math.floor(now() * 1000 + 0.5) + ms
