@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 
-	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/wire"
 )
@@ -12,11 +11,4 @@ import (
 // migrations but does not wait for them.
 func (c *Client) Migrations(ctx context.Context) (MigrationList, error) {
 	return execOne(ctx, c, wire.OpQuery, Linearizable, command.AppendListMigrations(nil), command.DecodeMigrationList)
-}
-
-// MigrationWarning returns a warning if one of the latest stepwise migrations ended by returning nil
-// and a reason, which does not make it fail. Otherwise it returns "". Call it once Migrations lists
-// none.
-func (c *Client) MigrationWarning(ctx context.Context) (string, error) {
-	return execOne(ctx, c, wire.OpQuery, Linearizable, command.AppendMigrationWarning(nil), (*codec.Decoder).String)
 }

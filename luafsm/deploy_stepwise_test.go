@@ -184,22 +184,3 @@ func TestBudgetErrorsNameTheRemedy(t *testing.T) {
 		}
 	}
 }
-
-// A step that returns nil and a reason leaves a warning, which survives a restart. The address of
-// a function in the reason must not reach the state.
-func TestGivenUpMigrationIsRecorded(t *testing.T) {
-	r := inventoryRig(t)
-	r.mustDeploy("inv.lua", `
-		local Inv = object("inv", {version = 2, stepwise = true})
-		function Inv:migrate(from, cursor)
-			if cursor then return nil, {row = 7, retry = function() end} end
-			return 1
-		end`)
-	r.finishMigrations()
-	r.m = restored(t, r.m)
-	d := codec.NewDecoder(r.query(command.AppendMigrationWarning(nil)).Values[1:])
-	const want = "inv:migrate returned nil and a reason, which does not make it fail; call error instead"
-	if got, err := d.String(); got != want {
-		t.Errorf("the warning is %q, %v", got, err)
-	}
-}

@@ -30,9 +30,10 @@ nearest existing parent directory.
 Then checks the cluster at --connect: whether every given address leads to it,
 whether each member is reachable from here over TCP and UDP and through gossip,
 whether there is a leader, clock skew, the names and expiry of certificates, and
-mixed versions, architectures or durability modes. It does not read the data or
-the backups ('syncsh verify' does), and makes no HTTPS request. A node at
---connect or --addr also says why others may be unable to reach it.
+mixed versions, architectures or durability modes. It lists the scripts that need
+a deploy to get this release's rules. It does not read the data or the backups
+('syncsh verify' does), and makes no HTTPS request. A node at --connect or --addr
+also says why others may be unable to reach it.
 
 Prints one line per check, with the result (ok, warn, fail or skip), the finding
 and the fix. Exits with 1 if a check failed. Without --connect, an unreachable

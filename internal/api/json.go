@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"encoding/json"
 	"io"
 	"time"
@@ -33,16 +34,23 @@ type ObjectEntry struct {
 	Name    string   `json:"name"`
 	Version int      `json:"version"`
 	Methods []string `json:"methods"`
+	Strict  *bool    `json:"strict,omitempty"` // nil if it is not known
 }
 
-// ScriptList returns the deployed scripts in d.
-func ScriptList(d *command.Description) []ScriptEntry {
+// ScriptList returns the deployed scripts in d, which follow the given rules.
+func ScriptList(d *command.Description, rules []command.Rules) []ScriptEntry {
+	strict := map[string]*bool{} // by prototype
+	for _, r := range rules {
+		for _, p := range r.Prototypes {
+			strict[p.Object] = &p.Strict
+		}
+	}
 	out := []ScriptEntry{}
 	for _, sc := range d.Scripts {
 		e := ScriptEntry{Name: sc.Name, Bytes: len(sc.Source), Objects: []ObjectEntry{}, Hash: sc.Hash()}
 		for _, o := range d.Objects {
 			if o.Script == sc.Name {
-				e.Objects = append(e.Objects, ObjectEntry{o.Name, o.Version, o.MethodNames()})
+				e.Objects = append(e.Objects, ObjectEntry{o.Name, o.Version, o.MethodNames(), strict[cmp.Or(o.Prototype, o.Name)]})
 			}
 		}
 		out = append(out, e)

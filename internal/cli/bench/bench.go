@@ -21,7 +21,6 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 
 	"github.com/syncsh/syncsh/client"
-	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/wire"
 )
@@ -239,10 +238,6 @@ func (r *run) prepare(ctx context.Context) error {
 	method, ok := object.Method(r.o.Method)
 	if !ok {
 		return &client.Error{Code: client.CodeNotFound, Message: fmt.Sprintf("%s has no method %q", r.o.Object, r.o.Method)}
-	}
-	if taken := len(method.Params); len(r.o.Args) > taken && !slices.Contains(method.Params, "...") && r.o.Warn != nil {
-		r.o.Warn(fmt.Sprintf("%s:%s takes %s, so it ignores the last %d of the %d --arg values",
-			r.o.Object, r.o.Method, tty.Count(taken, "argument"), len(r.o.Args)-taken, len(r.o.Args)))
 	}
 	args, err := client.EncodeArgs(r.o.Args...)
 	if err != nil {

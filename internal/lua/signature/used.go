@@ -63,7 +63,8 @@ func (c *checker) rivalClasses(all []*declaration) {
 		}
 	}
 	for _, class := range classes {
-		if d, other := class.first, classes[0].first; !maps.Equal(class.parts, classes[0].parts) {
+		d, other := class.first, classes[0].first
+		if !maps.Equal(class.parts, classes[0].parts) {
 			c.report(d.script, d.position, "@class: %s is defined differently at %s:%d; rename one, or write ---@class (partial) %[1]s to add fields to the other",
 				d.name, other.script.name, other.line)
 		}
