@@ -47,7 +47,7 @@ func TestClientRefusesMistakes(t *testing.T) {
 
 func TestClientWarnings(t *testing.T) {
 	const brokenQueue = `local Q = object "jobs"
-function Q.replicated:reserve() return {id = 1, receipt = 1, tries = 1, value = 1} end`
+function Q.replicated:reserve(seconds) return {id = 1, receipt = 1, tries = 1, value = 1} end`
 	n := startNode(t, syncsh.Config{Addr: "127.0.0.1:0", Expect: 1, Library: []string{"counter"}, Scripts: luaFiles("jobs.lua", brokenQueue)})
 	clientOf(t, n)
 	ctx, stop := context.WithCancel(t.Context())

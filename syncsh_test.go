@@ -229,7 +229,7 @@ func TestDoubtfulBackupDestinations(t *testing.T) {
 }
 
 func TestLintWarningsAreReported(t *testing.T) {
-	const source = "local V = object 'vault'\n---@private\nfunction V.replicated:wipe() end"
+	const source = "local V = object('vault', {strict = false})\n---@private\nfunction V.replicated:wipe() end"
 	var log strings.Builder
 	n := startNode(t, syncsh.Config{Scripts: luaFiles("vault.lua", source), Logger: slog.New(slog.NewTextHandler(&log, nil))})
 	c, err := n.Client(t.Context())

@@ -53,7 +53,7 @@ func ExampleClient_Call() {
 	fmt.Println(errors.Is(err, context.Canceled))
 	// Output:
 	// [5] <nil>
-	// script
+	// bad_argument
 	// true
 }
 

@@ -395,8 +395,8 @@ func checkRecordedAnnotations(t *testing.T, version int, misses [][2]string) {
 
 // The rules for type annotations differ between machine versions (versions of the state machine's
 // behaviour). After an upgrade, a script keeps the rules of the version under which it was
-// deployed. The new rules apply only once its source changes.
-func TestAnnotationRulesFollowTheSource(t *testing.T) {
+// deployed. The new rules apply only once it is deployed again.
+func TestAnnotationRulesLastUntilADeploy(t *testing.T) {
 	const oldSource = "require('m')\n" + strictObject + "--@private\n---@param x Row" + putMethod
 	// The module declares a class with a quoted field name. Version 3 accepts an argument that
 	// lacks this field, but later versions reject it.
@@ -411,12 +411,10 @@ func TestAnnotationRulesFollowTheSource(t *testing.T) {
 		r.expect(when+" and a restart", show(r.call("s", "put", pairsOf())), want)
 	}
 	expect("after the upgrade", "")
-	r.mustDeploy("s.lua", oldSource)
-	expect("after deploying the same source", "")
 	r.mustDeploy("m.lua", module+"\n")
 	expect("after changing its module", "")
-	if got := show(r.deploy("s.lua", oldSource+"\n")); !strings.Contains(got, "@private: has no effect") {
-		t.Errorf("a changed source: %s", got)
+	if got := show(r.deploy("s.lua", oldSource)); !strings.Contains(got, "@private: has no effect") {
+		t.Errorf("deploying the same source: %s", got)
 	}
 	fixed := strings.Replace(oldSource, "--@private", "", 1)
 	r.m.DryRun(command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "s.lua", Source: fixed}}), r.clock, nil)

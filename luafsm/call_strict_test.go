@@ -103,7 +103,7 @@ func TestStrictCalls(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("types.lua", "---@alias Cents integer\nreturn {}")
 	r.mustDeploy("s.lua", `require("types")
-local S, L = object("s", {strict = true}), object("loose")
+local S, L = object("s"), object("loose", {strict = false})
 ---@param cents Cents
 function S.replicated:pay(cents, note) after(0, "settle", "late") return self:settle(0.5) end
 ---@private
@@ -131,7 +131,8 @@ function L.replicated:put(n) return n end`)
 		{r.call("loose", "put", "10", 2), "10"},
 		{r.apply(command.AppendTick(nil))[0], "1"},
 		{r.query(command.AppendGet(nil, "s", args("last"))), "late"},
-		{r.deploy("types.lua", "return {}"), "bad_argument: s.lua:3:17: @param: unknown type 'Cents'; declare it in this script or in a module that it requires"},
+		{r.deploy("types.lua", "return {}"), "bad_argument: s.lua:3:17: @param: unknown type 'Cents'; declare it in this script or in a module that it requires" +
+			"; annotations are enforced unless the object has strict = false"},
 	} {
 		if got := show(c.res); got != c.want {
 			t.Errorf("%q, want %q", got, c.want)
@@ -151,8 +152,12 @@ func TestStrictRejectsMalformedAnnotations(t *testing.T) {
 		"---@param x string\r---@param x number" + method:                "3:11: @param: parameter 'x' is annotated twice",
 		"---@parm x string" + method:                                     "2:4: @parm: unknown annotation; did you mean @param?",
 		"---@privat" + method:                                            "2:4: @privat: unknown annotation",
-		"---@return table<string" + method:                               "2:24: @return: '>' is missing",
-		"---@class A\n---@field a {b\n" + method:                         "3:15: @field: ':' is missing",
+		"---@return table<string" + method:                               "",
+		"---@class A\n---@field a {b\n" + method:                         "",
+		"---@class A\n---@field a {b\n\n---@param x A[]" + method:        "3:15: @field: ':' is missing",
+		"---@class A\n---@field b B\n\n---@param x A" + method:           "3:13: @field: unknown type 'B'",
+		"---@class A: B\n\n---@alias C A\n\n---@param x C" + method:      "2:14: @class: unknown type 'B'",
+		"---@class A\n\n---@field a string\n" + method:                   "4:4: @field: belongs to no class",
 		"---@enum E\nlocal E = {a = 1}\n---@param x E" + method:          "4:13: @param: a strict object can't check an @enum",
 		"---@private\n" + method:                                         "2:1: @private applies to nothing",
 		"---@param x string\n-- note" + method:                           "2:1: @param applies to nothing",
@@ -160,7 +165,7 @@ func TestStrictRejectsMalformedAnnotations(t *testing.T) {
 		"--- Text\n--- | a | b |\n---@generic T\n---@param x T" + method: "",
 		"---@param x nonsense<\nlocal function helper(x) end":            "",
 	} {
-		got := show(newRig(t).deploy("s.lua", "local S = object('s', {strict = true})\n"+source))
+		got := show(newRig(t).deploy("s.lua", "local S = object('s')\n"+source))
 		if (want == "" && !strings.HasPrefix(got, "s: new")) || (want != "" && !strings.HasPrefix(got, "bad_argument: s.lua:"+want)) {
 			t.Errorf("%q: %s, want %s", source, got, want)
 		}

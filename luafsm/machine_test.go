@@ -248,9 +248,9 @@ func TestCounter(t *testing.T) {
 	}{
 		{r.call("counter", "inc"), "1"},
 		{r.call("counter", "inc", 5), "6"},
-		{r.call("counter", "inc", "x"), "script: counter.lua:13: by must be a number, not string"},
+		{r.call("counter", "inc", "x"), "bad_argument: counter:inc: by: expected number, got string"},
 		{r.call("counter", "set", 40), "6"},
-		{r.call("counter", "set", "x"), "script: counter:set(value): value must be a number"},
+		{r.call("counter", "set", "x"), "bad_argument: counter:set: value: expected number, got string"},
 		{r.query(command.AppendQuery(nil, "counter", "get", nil)), "40"},
 		{r.query(command.AppendGet(nil, "counter", args("value"))), "40"},
 		{r.call("counter", "get"), "bad_argument: counter:get is a query method: it doesn't go through the log"},

@@ -4,9 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/luafsm/internal/printer"
-	"github.com/syncsh/syncsh/luafsm/state"
 )
 
 func TestToolsSpellValuesAlike(t *testing.T) {
@@ -31,25 +29,6 @@ func TestTracedValuesAreBounded(t *testing.T) {
 		_, got, _ := strings.Cut(notesOf(r.traceQuery(t, usualTrace, explainRun)), "returns ")
 		if len(got) > 2*tracedValueMax || !strings.Contains(got, "...") || !strings.HasSuffix(got, `"next"`) {
 			t.Errorf("%s: got %s, want a short text that marks the cut", build, got)
-		}
-	}
-}
-
-// A step that returns a stored table as its reason is charged for reaching it, whether or not a warning is printed.
-func TestChargeOfAReason(t *testing.T) {
-	reached := func(reason string, print func(_, _ string)) int {
-		r := newRowsRig(t, MachineVersion)
-		r.deployScripts(stepwiseScript("t", 1, ""))
-		r.deployScripts(stepwiseScript("t", 2, "local rows = data.rows return nil, "+reason))
-		r.fillRows()
-		r.m.prog.x.print = print
-		r.mustApply(command.AppendTick(nil))
-		return r.m.prog.x.reached
-	}
-	plain := reached("'text'", nil)
-	for _, print := range []func(_, _ string){nil, func(_, _ string) {}} {
-		if got, want := reached("rows", print)-plain, 4*state.ReachBytes; got != want {
-			t.Errorf("printed: %v; got a charge of %d bytes, want %d", print != nil, got, want)
 		}
 	}
 }

@@ -99,7 +99,7 @@ func TestTerminalReportsUnfinishedWork(t *testing.T) {
 	p, cmd := startREPL(t)
 	p.awaitText("> ")
 	p.typeKeys("after(1000, print) counter.async:add('x')\r.quit\r")
-	p.awaitText("by must be a number")
+	p.awaitText("by: expected number")
 	p.checkExit(cmd, 0)
 }
 

@@ -126,10 +126,10 @@ func TestTop(t *testing.T) {
 			len(lines) == 24 && lines[23] == "q to quit"
 	})
 	p.awaitFrame("calls of inc", callUntilListed("inc"))
-	if _, err := cl.Call(context.Background(), "counter", "inc", "much"); client.CodeOf(err) != client.CodeScript {
+	if _, err := cl.Call(context.Background(), "counter", "inc", "much"); client.CodeOf(err) != client.CodeBadArgument {
 		t.Fatal(err)
 	}
-	p.awaitFrame("a call that failed", hasLineWith("counter:inc", "n1 ", "script: "))
+	p.awaitFrame("a call that failed", hasLineWith("counter:inc", "n1 ", "bad_argument: "))
 	p.awaitFrame("the slowest", hasLineWith("SLOWEST"))
 
 	if err := pty.Setsize(p.tty, &pty.Winsize{Rows: 10, Cols: 30}); err != nil {

@@ -26,7 +26,7 @@ const awkwardNamesScript = `
 ---@class Map
 ---@field of? Map
 ---@alias Loop {a: Loop, b: Loop, c: Loop, d: Loop, e: Loop}[]
-local Map = object "map"
+local Map = object("map", {strict = false})
 function Map:init() end
 --- Ends a comment: */ """ \
 ---@param default Map

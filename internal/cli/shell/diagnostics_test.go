@@ -32,10 +32,9 @@ func TestIgnoredOptions(t *testing.T) {
 		`require("syncsh.time").time{year = 1, month = 1, day = 1, minute = 5}`: `unknown option "minute"`,
 
 		// Surplus arguments are ordinary Lua.
-		`json.encode({}, 2)`:             "",
-		`counter:inc(1, 2)`:              "",
-		`after(9, print, "text"):stop()`: "",
-		`math.randomseed(os.time())`:     "",
+		`json.encode({}, 2)`:                                          "",
+		`after(9, print, "text"):stop()`:                              "",
+		`math.randomseed(os.time())`:                                  "",
 		`local time = require("syncsh.time") time.time(time.date(0))`: "",
 	} {
 		if got := stderrOf(t, script); !strings.Contains(got, want) || (want == "" && got != "") || strings.Count(got, "warning") > 1 {

@@ -127,7 +127,7 @@ local function inner(x)
   error("boom")
 end
 local function call(...)
-  local r = counter:two(...)
+  local r = counter:two()
   return counter:nix(...)
 end
 local co = coroutine.wrap(function() inner() end)

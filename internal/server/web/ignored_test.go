@@ -45,7 +45,7 @@ func TestIgnoredInputIsReported(t *testing.T) {
 		{400, `/can't hold null`, "POST /v1/exec?values=exact", `{"source":"return ...","args":[[1,null,2]]}`},
 		{200, `/^{"values":\[0\],"index":\d+}`, "GET /v1/call/counter/get", `{}`},
 
-		{200, `/"warnings":\["vault.lua:2:4: @private`, "PUT /v1/scripts/vault.lua", "local V = object 'vault'\n---@private\nfunction V.replicated:wipe() end"},
+		{200, `/"warnings":\["vault.lua:2:4: @private`, "PUT /v1/scripts/vault.lua", "local V = object('vault', {strict = false})\n---@private\nfunction V.replicated:wipe() end"},
 		{200, `/"warnings":\["call:countr allows nothing`, "PUT /v1/users/bob", `{"rights":["call:countr"]}`},
 	} {
 		s.expect(c.status, c.want, c.request, c.body)

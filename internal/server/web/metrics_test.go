@@ -41,7 +41,7 @@ func TestMetrics(t *testing.T) {
 	for range 3 {
 		s.expect(200, `/values`, "POST /v1/call/counter/inc", `[5]`)
 	}
-	s.expect(422, `/script`, "POST /v1/call/counter/inc", `["x"]`)
+	s.expect(400, `/bad_argument`, "POST /v1/call/counter/inc", `["x"]`)
 	s.expect(200, `/15`, "GET /v1/state/counter/value", ``)
 	s.expect(200, `/15`, "GET /v1/call/counter/get", ``)
 	_, text := s.ask("GET /metrics", "")

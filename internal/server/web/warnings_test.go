@@ -33,7 +33,7 @@ func TestWarningHeader(t *testing.T) {
 		{"If-None-Match has no effect", "PUT /v1/objects/a", `{"prototype":"counter"}`, "If-None-Match: *"},
 		{"Idempotency-Key header is empty", "DELETE /v1/objects/a", "", "Idempotency-Key: "},
 		{"credentials were not checked", "GET /v1/watch/kv", "", "Authorization: Basic YTpi"},
-		{"key \"x\" twice", "POST /v1/live/kv/get", `[{"x":1,"x":2}]`, ""},
+		{"key \"key\" twice", "POST /v1/live/kv/get", `{"key":"x","key":"y"}`, ""},
 		{"call:caf allows nothing", "PUT /v1/users/bob/rights", `{"rights":["call:caf"]}`, ""},
 
 		{"", "GET /v1/status?read=stale", "", ""},
@@ -87,7 +87,7 @@ func TestWarningsField(t *testing.T) {
 		{200, `/"warnings":.*header is empty`, "PUT /v1/scripts/m.lua", "return {}", "Idempotency-Key: "},
 		{200, `/"warnings":.*header is empty`, "POST /v1/calls", `{"create":"c","prototype":"kv"}`, "Idempotency-Key: "},
 
-		{200, clean, "POST /v1/call/counter/inc", `[1,{"surplus":true}]`, "X-Syncsh-Trace: 1"},
+		{200, clean, "POST /v1/call/counter/inc", `[1]`, "X-Syncsh-Trace: 1"},
 		{200, clean, "POST /v1/call/kv/set", `["a",[1,null,3]]`, ""},
 		{200, clean, "GET /v1/state/counter/get", "", ""},
 		{200, clean, "POST /v1/exec", `{"source":"return counter:inc(1, 2)","args":[1]}`, ""},

@@ -276,7 +276,7 @@ func TestDeployMatchesReview(t *testing.T) {
 func TestReviewNamesRisks(t *testing.T) {
 	t.Parallel()
 	admin, _ := startShop(t)
-	deployScript(t, admin, "box.lua", "object('box', {strict = true})")
+	deployScript(t, admin, "box.lua", "---@class Box\nobject('box', {schema = 'Box'})")
 	r, problem := requestView[review](t, openConsole(t, admin), consoleRequest{Op: "review", Name: "box.lua", Text: "object 'box'"})
 	if !slices.ContainsFunc(r.Report, func(line string) bool { return strings.HasPrefix(line, "risk: ") }) {
 		t.Errorf("no risk in %q %s", r.Report, problem)
@@ -293,7 +293,7 @@ func TestReviewWarnsOnce(t *testing.T) {
 		name, source string
 		warnings     int
 	}{
-		{"vault.lua", "local V = object 'vault'\n---@private\nfunction V.replicated:wipe() end", 1},
+		{"vault.lua", "local V = object('vault', {strict = false})\n---@private\nfunction V.replicated:wipe() end", 1},
 		{"box.lua", "local types = require('types')\nlocal B = object 'box'\n---@param item Item\nfunction B.replicated:put(item) self.item = item end", 0},
 	} {
 		r, problem := requestView[review](t, c, consoleRequest{Op: "review", Name: row.name, Text: row.source})

@@ -1,0 +1,126 @@
+package luafsm
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/syncsh/syncsh/internal/command"
+)
+
+// laxVersion is the last machine version in which an object is strict only if it says so.
+const laxVersion = int(quirkLaxByDefault) - 1
+
+var (
+	tallyModule = command.Script{Name: "m.lua", Source: "return {}"}
+	tallyScript = command.Script{Name: "tally.lua", Source: `require "m"
+local T = object "tally"
+---@param by integer
+function T.replicated:add(by) end
+---@private
+function T.replicated:wipe() end`}
+)
+
+func edited(s command.Script) command.Script {
+	s.Source += "\n-- edited"
+	return s
+}
+
+// upgradedTally returns a rig whose tally was deployed before objects were strict by default.
+func upgradedTally(t *testing.T) *rig {
+	r := rigAt(t, laxVersion)
+	r.deployScripts(tallyScript, tallyModule)
+	r.mustApply(command.AppendUpgrade(nil, MachineVersion))
+	return r
+}
+
+// expectStrictTally checks whether the tally enforces its annotations and reports that, also after a restart.
+func (r *rig) expectStrictTally(when string, want bool) {
+	r.t.Helper()
+	for range 2 {
+		for _, res := range []command.Result{r.call("tally", "add", 0.5), r.call("tally", "add", 1, "surplus"), r.call("tally", "wipe")} {
+			if refused := res.Code != command.CodeOK; refused != want {
+				r.t.Errorf("%s: a call returned %q; want it refused: %v", when, show(res), want)
+			}
+		}
+		rules, err := command.DecodeRules(r.query(command.AppendListRules(nil)).Values)
+		version := laxVersion
+		if want {
+			version = MachineVersion
+		}
+		if err != nil {
+			r.t.Fatal(err)
+		}
+		r.expect(when+": the rules", fmt.Sprint(rules[0]), fmt.Sprintf("{tally.lua %d [{tally %v %v}]}", version, want, !want))
+		r.m = restored(r.t, r.m)
+	}
+}
+
+// A script keeps its rules through everything but a deploy that names it.
+func TestDeployRenewsRules(t *testing.T) {
+	r := upgradedTally(t)
+	r.expectStrictTally("after the upgrade", false)
+	other := command.Script{Name: "other.lua", Source: "object 'other'"}
+	r.mustApply(command.AppendStartup(nil, "n1", []command.Script{tallyScript, tallyModule, other}))
+	r.expectStrictTally("after a start with the unchanged file", false)
+	r.deployScripts(edited(tallyModule))
+	r.expectStrictTally("after a deploy of its module", false)
+	r.expectPart("the dry run", r.dryReport(tallyScript), "tally: becomes strict")
+	r.expectStrictTally("after a dry run", false)
+	r.deployScripts(tallyScript)
+	r.expectStrictTally("after a deploy of the same source", true)
+	r.expect("the next dry run", r.dryReport(tallyScript), "")
+}
+
+// A rollback restores the rules, even of a script whose deploy changed only its module. It is undone by repeating it.
+func TestRollbackRestoresRules(t *testing.T) {
+	old := []command.Script{tallyScript, tallyModule}
+	for name, next := range map[string][]command.Script{
+		"script": {edited(tallyScript), tallyModule},
+		"module": {tallyScript, edited(tallyModule)},
+	} {
+		r := upgradedTally(t)
+		r.deployScripts(next...)
+		r.expectStrictTally("with another "+name, true)
+		r.expectPart("the rollback's dry run", r.dryReport(old...), "deploy it once more to renew them [strict-lost]")
+		r.deployScripts(old...)
+		r.expectStrictTally("after rolling back the "+name, false)
+		r.deployScripts(next...)
+		r.expectStrictTally("after undoing that", true)
+		r.deployScripts(old...)
+		r.deployScripts(old...)
+		r.expectStrictTally("after following the advice", true)
+	}
+}
+
+// A deploy that edits any script is no rollback, even if another returns to its previous source.
+func TestMixedDeployRenewsRules(t *testing.T) {
+	r := upgradedTally(t)
+	r.deployScripts(edited(tallyScript))
+	r.deployScripts(tallyScript, edited(tallyModule))
+	r.expectStrictTally("afterwards", true)
+}
+
+// Until the upgrade has finished, a script that relies on the default has a risk.
+func TestStrictLostDuringAnUpgrade(t *testing.T) {
+	const plain = "\nfunction T.replicated:add(by) end"
+	const annotated = "\n---@param by integer" + plain
+	for _, c := range []struct {
+		before, after string
+		risk          bool
+	}{
+		{"", "local T = object 't'" + annotated, true},
+		{"", "local T = object 't'\n---@private" + plain, true},
+		{"local T = object('t', {strict = true})" + plain, "local T = object 't'" + plain, true},
+		{"", "local T = object 't'" + plain, false},
+		{"", "local T = object('t', {strict = true})" + annotated, false},
+		{"local T = object('t', {strict = true})" + annotated, "local T = object('t', {strict = false})" + annotated, false},
+	} {
+		r := rigAt(t, laxVersion)
+		r.mustDeploy("t.lua", c.before)
+		report := r.dryReport(command.Script{Name: "t.lua", Source: c.after})
+		if strings.Contains(report, "[strict-lost]") != c.risk {
+			t.Errorf("%q: got the report %q; want a risk: %v", c.after, report, c.risk)
+		}
+	}
+}
