@@ -30,7 +30,7 @@ const typedScript = `---@class Order
 --- A shop.
 ---@class Shop: syncsh.Object<Shop>
 ---@field orders table<string, Order>
-local Shop = object("shop", {schema = "Shop", strict = true, version = 2})
+local Shop = object("shop", {schema = "Shop", version = 2})
 
 function Shop:init()
   self.orders = {first = {price = 1}}

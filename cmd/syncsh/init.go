@@ -29,7 +29,7 @@ func newInit() *cobra.Command {
 
   votes.lua         an example object to adapt
   votes_spec.lua    its tests, for 'syncsh test'
-  .luarc.json       settings for LuaLS, the Lua language server
+  .luarc.json       settings for LuaLS, the Lua language server (3.17 or later)
   types/syncsh.lua  definitions of the built-in functions, for completion and help
 
 If any of these files exists, nothing is written.`,

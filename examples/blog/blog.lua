@@ -7,7 +7,7 @@
 ---@class Blog: syncsh.Object<Blog>
 ---@field articles table<integer, Article> by id
 ---@field last_id integer
-local Blog = object("blog", {strict = true, schema = "Blog", indexes = {articles = {
+local Blog = object("blog", {schema = "Blog", indexes = {articles = {
   by_slug = {"slug", unique = true},
   by_author = {"author"},                    -- equal values sort by id, and so by age
   by_tag = {"tags[]"},

@@ -1,5 +1,5 @@
 --- Seats for shows. Visitors see their own bookings, and everyone sees the top ten.
-local Booking = object("booking", {strict = true})
+local Booking = object "booking"
 
 ---@class Show
 ---@field name string

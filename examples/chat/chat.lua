@@ -3,7 +3,7 @@
 --- something. The last 100 messages are kept. Changes are O(log n).
 ---
 --- Events: `chat` (line) for each message, and when somebody comes or goes.
-local Chat = object("chat", {strict = true})
+local Chat = object "chat"
 
 local lines_most, people_most = 100, 1000
 

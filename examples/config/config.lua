@@ -1,7 +1,7 @@
 --- A configuration store. Each setting has a rule, so no program that watches gets
 --- to see a value that it can't use; values that belong together change together.
 --- They lie in config.settings. Costs are O(log n) a setting.
-local Config = object("config", {strict = true})
+local Config = object "config"
 
 ---@alias config.Value string|number|boolean
 

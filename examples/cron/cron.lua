@@ -4,7 +4,7 @@
 --- is O(1).
 ---
 --- Events: `ran` (slot, who) when a slot is done.
-local Cron = object("cron", {strict = true})
+local Cron = object "cron"
 
 function Cron:init()
   self.last = 0                              -- slot that was done last

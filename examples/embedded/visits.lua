@@ -1,5 +1,5 @@
 --- Counts the visits to all copies of the service.
-local Visits = object("visits", {strict = true})
+local Visits = object "visits"
 
 function Visits:init() self.count = 0 end
 

@@ -1,5 +1,5 @@
 --- Accounts, as many as memory holds. Ids rise with time, so the newest are the last keys.
-local Accounts = object("accounts", {version = 1, strict = true})
+local Accounts = object("accounts", {version = 1})
 
 function Accounts:init()
   self.by_id = {}

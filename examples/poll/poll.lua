@@ -1,5 +1,5 @@
 --- A poll: what people voted for, and how often.
-local Poll = object("poll", {strict = true})
+local Poll = object "poll"
 
 function Poll:init()
   self.votes = {}

@@ -1,7 +1,7 @@
 ---@class Seats: syncsh.Object<Seats>
 ---@field left integer
 ---@field sales {seats: integer}[]
-local Seats = object("seats", {schema = "Seats", strict = true})
+local Seats = object("seats", {schema = "Seats"})
 
 function Seats:init() self.left, self.sales = 100, {} end
 

@@ -3,7 +3,7 @@
 --- all. Every call is O(1), `sums` O(regions).
 ---
 --- Events: `tanks_gone` (region, player, how many there were) when none is left.
-local Tanks = object("tanks", {strict = true})
+local Tanks = object "tanks"
 
 local tanks_most, regions_most = 1000000, 100
 

@@ -3,7 +3,6 @@
 ---@field counts table<string, integer> the votes for each choice
 local Votes = object("votes", {
   schema = "Votes",                          -- the state must match that class
-  strict = true,                             -- arguments must fit their annotations
 })
 
 function Votes:init()                        -- once, when the object comes into being

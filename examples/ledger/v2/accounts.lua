@@ -1,5 +1,5 @@
 --- Version 2 of ../accounts.lua: a balance has a currency, and accounts can be closed.
-local Accounts = object("accounts", {version = 2, stepwise = true, strict = true})
+local Accounts = object("accounts", {version = 2, stepwise = true})
 
 local BATCH = 2000 -- accounts per step or call, so that other objects are served in between
 
