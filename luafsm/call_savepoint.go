@@ -36,9 +36,18 @@ func (x *exec) tryCall(nargs int) *raised {
 	return r
 }
 
-// hasSavepoints reports whether the running pcall or xpcall is a savepoint.
+// hasSavepoints reports whether the running pcall or xpcall is a savepoint. That follows the rules of the script
+// that calls it, because an older script may revert a failed function's writes by hand.
 func (x *exec) hasSavepoints() bool {
-	return x.mode == modeReplicated && !x.limits.has(quirkNoSavepoints)
+	if x.mode != modeReplicated || x.limits.has(quirkNoSavepoints) {
+		return false
+	}
+	caller := x.interpreter.(*vm).innermost()
+	if caller == nil {
+		return true
+	}
+	script := caller.fn.Proto.SourceName
+	return (script == command.ChunkName && x.inChunk()) || !x.prog.code.rules(script).has(quirkNoSavepoints)
 }
 
 func (x *exec) beginSavepoint(spoiled bool) {

@@ -71,6 +71,38 @@ func TestCaughtErrorKeepsWritesAtVersion14(t *testing.T) {
 	r.expect("the value", r.exec(`pcall(function() t.n = 3 error("x") end) return t.n`), "3")
 }
 
+// A script keeps the pcall that it was written for, through an upgrade, a restore and a rollback. It is the caller of
+// pcall that decides, and not the protected function.
+func TestSavepointsFollowTheCallersRules(t *testing.T) {
+	const bank = `local Bank = object "bank"
+function Bank:init() self.cash = 100 end
+function Bank.replicated:pay(n) self.cash = self.cash - n error("declined") end
+function Bank.replicated:try(f) return pcall(f) end
+function Bank.replicated:spend(n) if not pcall(self.pay, self, n) then `
+	const reverting, plain = bank + `self.cash = self.cash + n end return self.cash end`, bank + `end return self.cash end`
+	r := rigAt(t, int(quirkNoSavepoints)-1)
+	r.mustDeploy("bank.lua", reverting)
+	r.mustApply(command.AppendUpgrade(nil, MachineVersion))
+	expectUnchanged := func(when string) {
+		t.Helper()
+		r.expect(when, show(r.call("bank", "spend", 60)), "100")
+		r.expect("a preview "+when, show(decodeResult(t, r.explain("bank", "spend", 60).Result)), "100")
+		r.m = restored(t, r.m)
+		r.expect(when+" and a restore", show(r.call("bank", "spend", 60)), "100")
+	}
+	expectUnchanged("after the upgrade")
+	r.expect("a chunk's pcall", r.exec(`pcall(bank.pay, bank, 60) return bank.cash`), "100")
+	r.expect("a chunk's pcall around the old one", r.exec(`pcall(function() bank:try(function() bank:pay(60) end) error() end) return bank.cash`), "100")
+	r.expect("the old pcall of a chunk's function", r.exec(`bank:try(function() bank:pay(60) end) local left = bank.cash bank.cash = 100 return left`), "40")
+
+	r.mustDeploy("bank.lua", plain)
+	expectUnchanged("after a deploy")
+	r.mustDeploy("bank.lua", reverting)
+	expectUnchanged("after a rollback")
+	r.mustDeploy("bank.lua", reverting)
+	r.expect("after the same source was deployed again", show(r.call("bank", "spend", 60)), "160")
+}
+
 // An init that runs within another object's pcall stays, even if that catches an error. If the function has
 // written before, the error is fatal, and its advice works.
 func TestSavepointAroundAnotherInit(t *testing.T) {

@@ -51,7 +51,7 @@ var lineBreaks = strings.NewReplacer("\r\n", "\n", "\n\r", "\n", "\r", "\n")
 func (t *lineTracer) linesOf(script string) []string {
 	if t.sources[script] == nil {
 		source := t.chunk
-		scripts := t.m.prog.sources
+		scripts := t.m.prog.code.scripts
 		if i := slices.IndexFunc(scripts, func(s command.Script) bool { return s.Name == script }); i >= 0 {
 			source = scripts[i].Source
 		}

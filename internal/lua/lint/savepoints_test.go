@@ -1,0 +1,71 @@
+package lint
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/diag"
+	"github.com/syncsh/syncsh/luafsm"
+	"github.com/syncsh/syncsh/scripts"
+)
+
+// Each case deploys scripts at machine version 14, upgrades, and then deploys them again, or others. Only that first
+// deploy has the risk.
+func TestChangedPcall(t *testing.T) {
+	const (
+		bank    = "== bank.lua\nlocal B = object 'bank'\n"
+		catches = bank + "function B.replicated:try() pcall(error) end"
+	)
+	list, _ := scripts.Get("list.lua")
+	for name, c := range map[string]struct{ before, after, want string }{
+		"same source":     {catches, catches, "bank.lua:2:29"},
+		"changed source":  {catches, bank + "\nfunction B:migrate() xpcall(error, type) end", "bank.lua:3:22"},
+		"helper":          {bank + "local function try(f) return pcall(f) end function B.replicated:f() try(error) end", "", "bank.lua:2:30"},
+		"alias":           {bank + "local try = pcall function B.replicated:f() try(error) end", "", "bank.lua:2:13"},
+		"module":          {"== util.lua\nreturn {try = function(f) return pcall(f) end}", "", "util.lua:1:34"},
+		"new pcall":       {bank, catches, ""},
+		"removed pcall":   {catches, bank, ""},
+		"other script":    {catches, "== shop.lua\nlocal S = object 'shop' function S.replicated:try() pcall(error) end", ""},
+		"query":           {bank + "function B.query:try() return pcall(error) end", "", ""},
+		"local method":    {bank + "local function try() pcall(error) end function B:run() try() pcall(error) end", "", ""},
+		"while loading":   {bank + "pcall(error)", "", ""},
+		"silenced":        {catches, catches + " -- syncsh: ignore changed-pcall", ""},
+		"built-in object": {"== list.lua\n" + strings.ReplaceAll(list.Source, "== ", "==\t"), "", ""},
+	} {
+		if c.after == "" {
+			c.after = c.before
+		}
+		m := luafsm.New(luafsm.Options{})
+		deploy := command.AppendDeploy(nil, 0, 0, scriptsOf(c.after))
+		mustApply := func(cmd []byte) {
+			if r := apply(m, cmd); r.Code != command.CodeOK {
+				t.Fatalf("%s: %s", name, r.Message)
+			}
+		}
+		risks := func() string {
+			trial := m.Try(deploy, 0, false)
+			var places []string
+			for _, d := range diag.InReport(Report(&trial, scriptsOf(c.after), nil)) {
+				if d.Code == diag.ChangedPcall && d.Level == diag.Risk {
+					places = append(places, fmt.Sprintf("%s:%d:%d", d.File, d.Line, d.Col))
+				}
+			}
+			return strings.Join(places, " ")
+		}
+		mustApply(command.AppendUpgrade(nil, 14))
+		mustApply(command.AppendDeploy(nil, 0, 0, scriptsOf(c.before)))
+		if got := risks(); got != "" {
+			t.Errorf("%s: a deploy before the upgrade has a risk at %s", name, got)
+		}
+		mustApply(command.AppendUpgrade(nil, luafsm.MachineVersion))
+		if got := risks(); got != c.want {
+			t.Errorf("%s: got risks at %q, want %q", name, got, c.want)
+		}
+		mustApply(deploy)
+		if got := risks(); got != "" {
+			t.Errorf("%s: the next deploy has a risk at %s", name, got)
+		}
+	}
+}
