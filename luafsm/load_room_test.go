@@ -44,7 +44,7 @@ func (r *rig) followQuotaAdvice(message string) {
 func TestLoadBesideRoutineFailures(t *testing.T) {
 	effort.Long(t)
 	for _, owner := range []string{"noisy", "billing"} {
-		r := tightRig(t, MachineVersion, 18)
+		r := tightRig(t, evictingVersion, 18)
 		r.failMegabytes(owner, 13)
 		r.fail(owner, 1000)
 		before := r.timerCounts()
@@ -80,9 +80,9 @@ func TestStagedCopyEvictsInVersion8(t *testing.T) {
 // A load that adds data evicts nothing while the memory holds both. The usual limit returns with the room.
 func TestGrowingLoadKeepsFailedTimers(t *testing.T) {
 	effort.Long(t)
-	r := tightRig(t, MachineVersion, 0)
+	r := tightRig(t, evictingVersion, 0)
 	r.failMegabytes("noisy", 28)
-	r.loadAll(tightRig(t, MachineVersion, 9).extract("billing"))
+	r.loadAll(tightRig(t, evictingVersion, 9).extract("billing"))
 	r.applyTicks(2)
 	r.expect("after the load", r.timerCounts(), "0 pending, 560 failed, 0 evicted")
 
@@ -96,9 +96,9 @@ func TestGrowingLoadKeepsFailedTimers(t *testing.T) {
 // If the memory can't hold both, the load says so, and names a quota that keeps all failed timers.
 func TestLoadReportsEviction(t *testing.T) {
 	effort.Long(t)
-	e := tightRig(t, MachineVersion, 15).extract("billing")
+	e := tightRig(t, evictingVersion, 15).extract("billing")
 	for _, followAdvice := range []bool{false, true} {
-		r := tightRig(t, MachineVersion, 0)
+		r := tightRig(t, evictingVersion, 0)
 		r.failMegabytes("noisy", 28)
 		report := show(decodeResult(t, r.m.DryRun(e.begin(), r.clock, nil)))
 		if followAdvice {
@@ -118,10 +118,10 @@ func TestLoadReportsEviction(t *testing.T) {
 
 // A load is refused if its own failed timers can't be kept, and succeeds with the quota that it names.
 func TestLoadNamesTheQuotaForItsFailedTimers(t *testing.T) {
-	from := tightRig(t, MachineVersion, 0)
+	from := tightRig(t, evictingVersion, 0)
 	from.failMegabytes("noisy", 12)
 	e := from.extract("noisy")
-	r := tightRig(t, MachineVersion, 30)
+	r := tightRig(t, evictingVersion, 30)
 	r.followQuotaAdvice(r.apply(e.begin())[0].Message)
 	r.loadAll(e)
 	r.expect("loaded", r.timerCounts(), "0 pending, 240 failed, 0 evicted")

@@ -231,8 +231,6 @@ func TestLoadRefusals(t *testing.T) {
 	}
 	e := from.extract("acme")
 	rigAt(t, 6).mustRefuse(e.begin(), "needs machine version 7")
-	e.plan.Timers.FailedBytes = 1 << 31
-	from.mustRefuse(e.begin(), "failed timers would take")
 	e.plan.Timers.Pending = timersMax + 1
 	from.mustRefuse(e.begin(), "1000001 timers")
 	e.plan.Index = 1 << 52

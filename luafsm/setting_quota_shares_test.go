@@ -91,8 +91,10 @@ func TestEventsAreBoundedInBytes(t *testing.T) {
 	r.checkPoolAtLimit("events")
 }
 
-func TestFailedTimersAreBoundedInBytes(t *testing.T) {
-	r := smallRig(t)
+func TestFailedTimersAreBoundedInBytesAtVersion14(t *testing.T) {
+	r := rigAt(t, evictingVersion)
+	r.mustDeploy("flood.lua", flood)
+	r.set(command.DerivedQuota, quota.ShareBaseMin)
 	r.set(settingQuota, 1<<20) // leaves nothing to borrow
 	for range 20 {
 		r.call("flood", "later", 100_000)

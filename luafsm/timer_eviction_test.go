@@ -17,6 +17,9 @@ function B.replicated:renew() assert(self.fixed, "bug") self.renewed = self.rene
 function B.replicated:fix() self.fixed = true end
 function B.replicated:add(bytes) self.rows[#self.rows + 1] = ("x"):rep(bytes) end`
 
+// evictingVersion is the last machine version that evicts failed timers.
+const evictingVersion = int(quirkFailedEvicted) - 1
+
 // billingRig returns a rig with a quota of 4 MB, and the objects billing and noisy.
 func billingRig(t *testing.T, version int) *rig {
 	r := rigAt(t, version)
@@ -89,7 +92,7 @@ func TestPagesOfTimersAreBoundedInBytes(t *testing.T) {
 // evict the fewer timers of another object, although those are older.
 func TestRoutineFailuresEvictTheirOwn(t *testing.T) {
 	effort.Long(t)
-	r := billingRig(t, MachineVersion)
+	r := billingRig(t, evictingVersion)
 	r.call("billing", "plan", 1200, 60)
 	r.fail("noisy", 6000)
 	r.clock += 60_000
@@ -116,7 +119,7 @@ func TestRoutineFailuresEvictTheirOwn(t *testing.T) {
 
 // After the quota is lowered, each command evicts a bounded number of timers.
 func TestLoweredQuotaEvictsInSteps(t *testing.T) {
-	r := billingRig(t, MachineVersion)
+	r := billingRig(t, evictingVersion)
 	r.fail("noisy", 2500)
 	r.set(settingQuota, 500_000)
 	r.expect("after the setting", r.timerCounts(), "0 pending, 1500 failed, 1000 evicted")
@@ -148,7 +151,7 @@ func TestUpgradeKeepsFailedTimers(t *testing.T) {
 
 // Under version 8, a load brings any number of failed timers, unless they would be evicted at once.
 func TestLoadKeepsFailedTimers(t *testing.T) {
-	from := billingRig(t, MachineVersion)
+	from := billingRig(t, evictingVersion)
 	from.fail("noisy", 3000)
 	e := from.extract("noisy")
 	e.plan.Replace = true

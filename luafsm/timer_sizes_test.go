@@ -41,10 +41,10 @@ func sumOfDiscounts(t *state.Table) int64 {
 }
 
 func TestPredictedRearmMatchesTheStore(t *testing.T) {
-	for _, version := range []int{6, 8, MachineVersion} {
+	for _, version := range []int{6, 8, evictingVersion} {
 		m := mixedTimersRig(t, version).m
 		discounts := func() (sum int64) {
-			for _, name := range countedSections {
+			for _, name := range m.limits.counted() {
 				sum += sumOfDiscounts(m.store.Section(name))
 			}
 			return sum
@@ -63,7 +63,7 @@ func TestPredictedRearmMatchesTheStore(t *testing.T) {
 				t.Fatalf("version %d, timer %d (%s): predicted %+v, but the store has %+v", version, id, kind, predicted, actual)
 			}
 		}
-		if version == MachineVersion && len(seen) != 3 {
+		if version == evictingVersion && len(seen) != 3 {
 			t.Errorf("the timers were %v, expected failed, parked and waiting ones", seen)
 		}
 	}
@@ -72,7 +72,7 @@ func TestPredictedRearmMatchesTheStore(t *testing.T) {
 // replacedSize gives what the store loses when the object goes. An object that was loaded has aliases too.
 func TestReplacedSizeMatchesTheStore(t *testing.T) {
 	for _, loaded := range []bool{false, true} {
-		r := mixedTimersRig(t, MachineVersion)
+		r := mixedTimersRig(t, evictingVersion)
 		r.set(settingQuota, 1e7)
 		if loaded {
 			r.loadAll(r.extract("crowd"))

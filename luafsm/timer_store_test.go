@@ -18,7 +18,7 @@ func TestCopiedTimersKeepTheirIndexes(t *testing.T) {
 	for _, id := range original.TimerIDs() {
 		copied.CopyTimer(id, original)
 	}
-	for _, name := range []string{sectionParked, sectionFailed, sectionTimerOwners, sectionTimerWaits, sectionFailedOwners, sectionFailedRanks} {
+	for _, name := range []string{sectionParked, sectionFailed, sectionTimerOwners, sectionTimerWaits} {
 		want := r.m.store.Section(name)
 		if want.Count(nil) == 0 {
 			t.Errorf("the test leaves the section %s empty", name)

@@ -198,7 +198,7 @@ func TestWaitingTimersAreBounded(t *testing.T) {
 	r.mustDeploy("g.lua", growScript+`
 function G.replicated:many() for _ = 1, 1000 do after(1, "job") end end`)
 	r.cmd(command.AppendSetting(nil, 0, 0, "state_bytes", 1<<30))
-	const bytesPerTimer = 300 // postponing a timer adds at least this many bytes
+	const bytesPerTimer = 180 // postponing a timer adds at least this many bytes
 	for range quota.ShareBaseMin/32/bytesPerTimer/1000 + 2 {
 		r.call("g", "many")
 	}
@@ -225,8 +225,8 @@ func TestMigrationWaitsForRoom(t *testing.T) {
 	r.expect("resumed", r.field("a", "n"), "1000")
 }
 
-func TestRetryRespectsQuota(t *testing.T) {
-	r := newRig(t)
+func TestRetryRespectsQuotaAtVersion14(t *testing.T) {
+	r := rigAt(t, evictingVersion)
 	r.mustDeploy("g.lua", growScript)
 	r.call("g", "arm", "broken", strings.Repeat("x", 5000))
 	r.fireAll()
