@@ -11,13 +11,13 @@ import (
 
 // An undo is recognized by its whole source, so that a replay never leaves out an operator's own code.
 func TestUndoIsRecognized(t *testing.T) {
-	want := Undo{Indexes: []uint64{7, 9}, Imports: []uint64{9}, Fix: 12, Keep: []string{"outbox"}, Objects: []string{"shop", "acme_2"}}
+	want := Undo{Indexes: []uint64{7, 9}, Imports: []uint64{9}, Fixes: []Fix{{[]uint64{7, 9}, 12}}, Keep: []string{"outbox"}, Objects: []string{"shop", "acme_2"}}
 	args := AppendUndo(codec.AppendArrayLen(nil, 5), want)
 	source := UndoSource(want.Objects)
 	if got, ok := (&Command{Source: source, Args: args}).Undo(); !ok || !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v and %v, expected %+v", got, ok, want)
 	}
-	if got := want.Arguments(); got != "7 9 --import=9 --fix 12 --keep outbox" {
+	if got := want.Arguments(); got != "7 9 --fix 12 --import=9 --keep outbox" {
 		t.Errorf("the arguments are %q", got)
 	}
 	for _, other := range []Command{
@@ -44,20 +44,18 @@ func TestUndoWithRangesAndAnswers(t *testing.T) {
 	}
 }
 
-// Release 0.10 must recognize every undo, or it would run one again as an operator's chunk. So what it lacks is
-// logged in its own fields: an index among the methods, and a range that none of its ranges contains.
-func TestUndoNewerThan010(t *testing.T) {
-	want := Undo{Indexes: []uint64{7}, Rerun: []string{"bank:book"}, RerunIndexes: []uint64{8, 11}, NewerThan010: true}
-	c := Command{Source: UndoSource(nil), Args: AppendUndo(codec.AppendArrayLen(nil, UndoArgs), want)}
-	if got, ok := c.Undo(); !ok || !reflect.DeepEqual(got, want) {
-		t.Errorf("got %+v and %v, expected %+v", got, ok, want)
+// An index of --rerun is logged among the methods. Releases 0.11 to 0.16 added a range that selects nothing.
+func TestUndoWithRerunIndexes(t *testing.T) {
+	want := Undo{Indexes: []uint64{7}, Rerun: []string{"bank:book"}, RerunIndexes: []uint64{8, 11}}
+	as016 := Undo{Indexes: []uint64{7}, Rerun: []string{"bank:book", "8", "11"}, Selections: []Selection{{0, 0, "a release after 0.10", ""}}}
+	for _, logged := range []Undo{want, as016} {
+		c := Command{Source: UndoSource(nil), Args: AppendUndo(codec.AppendArrayLen(nil, UndoArgs), logged)}
+		if got, ok := c.Undo(); !ok || !reflect.DeepEqual(got, want) {
+			t.Errorf("got %+v and %v, expected %+v", got, ok, want)
+		}
 	}
 	if got := want.Arguments(); got != "7 --rerun bank:book --rerun 8 --rerun 11" {
 		t.Errorf("the arguments are %s", got)
-	}
-	as010 := Undo{Indexes: []uint64{7}, Rerun: []string{"bank:book", "8", "11"}, Selections: []Selection{{0, 0, "a release after 0.10", ""}}}
-	if got, old := AppendUndo(nil, want), AppendUndo(nil, as010); !bytes.Equal(got, old) {
-		t.Errorf("it is logged as %x, expected %x", got, old)
 	}
 }
 
@@ -75,6 +73,23 @@ func TestUndoWithAmendedLedgers(t *testing.T) {
 	const mark = "a release after 0.15"
 	as015 := Undo{Indexes: []uint64{7}, Selections: []Selection{{8, 9, "job", ""}, {0, 0, mark, "eu"}, {0, 0, mark, "us"}}}
 	if got, old := AppendUndo(nil, want), AppendUndo(nil, as015); !bytes.Equal(got, old) {
+		t.Errorf("it is logged as %x, expected %x", got, old)
+	}
+}
+
+// Release 0.16 must refuse to replay an undo with several fixes, or with the present meaning of --rerun.
+func TestUndoNewerThan016(t *testing.T) {
+	want := Undo{Indexes: []uint64{3, 7, 8, 20}, Fixes: []Fix{{[]uint64{7, 8}, 12}, {[]uint64{20}, 25}}, Rerun: []string{"bank:book"}, NewerThan016: true}
+	c := Command{Source: UndoSource(nil), Args: AppendUndo(codec.AppendArrayLen(nil, UndoArgs), want)}
+	if got, ok := c.Undo(); !ok || !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v and %v, expected %+v", got, ok, want)
+	}
+	if got := want.Arguments(); got != "7 8 --fix 12 20 --fix 25 3 --rerun bank:book" {
+		t.Errorf("the arguments are %s", got)
+	}
+	const mark = "a release after 0.16"
+	as016 := Undo{Indexes: want.Indexes, Rerun: want.Rerun, Selections: []Selection{{0, 0, mark, ""}, {0, 0, mark, "7 12"}, {0, 0, mark, "8 12"}, {0, 0, mark, "20 25"}}}
+	if got, old := AppendUndo(nil, want), AppendUndo(nil, as016); !bytes.Equal(got, old) {
 		t.Errorf("it is logged as %x, expected %x", got, old)
 	}
 }

@@ -173,7 +173,7 @@ func TestReplayingAnUndoneImport(t *testing.T) {
 			o := s.accepting()
 			o.Imports = s.importRows("bank:set", prices[0], []any{"bob", 900}, []any{"dora", 1})[:1]
 			s.importRows("bank:set", prices...)
-			s.mustUndo(s.accepting(o.Imports[0]))
+			s.mustUndo(s.choose(s.accepting(o.Imports[0]), "--rerun"))
 			s.mustUndo(o)
 			s.expect("bank.cents", `{"ann":7,"bob":9}`)
 		}},

@@ -37,11 +37,8 @@ func TestImportOfOneIndex(t *testing.T) {
 			o := s.accepting(bad)
 			o.Import = true
 			report := s.expectRefusal(o, "blocked")
-			repair := s.mustUndo(s.adding(s.options(report.Blocks[0].Indexes...), report.Command)).Index
+			s.mustUndo(s.adding(s.options(report.Blocks[0].Indexes...), report.Command))
 			s.expect("bank.cents", `{"ann":1002,"bob":1004}`)
-			if !s.logged(repair).NewerThan010 {
-				s.t.Error("release 0.10 would replay this undo with --import, and lose the good import")
-			}
 		}},
 		{"is printed when an earlier undo needs a single row", func(s *scene) {
 			bad, blocked := importBoth(s)
@@ -70,11 +67,8 @@ func TestImportOfOneIndex(t *testing.T) {
 			dry.DryRun = true
 			dry.Out = &out
 			s.mustUndo(dry)
-			repair := s.mustUndo(s.adding(o, regexp.MustCompile(`--import=\d+`).FindString(out.String()))).Index
+			s.mustUndo(s.adding(o, regexp.MustCompile(`--import=\d+`).FindString(out.String())))
 			s.expect("bank.cents", `{"ann":1000,"bob":1000}`)
-			if s.logged(repair).NewerThan010 {
-				s.t.Error("release 0.10 would refuse an undo that its own --import can express")
-			}
 		}},
 		{"must name a row", func(s *scene) {
 			bad, _ := importBoth(s)

@@ -14,7 +14,7 @@ import (
 const linesMax = 5
 
 // reverseRefundToo follows each advice to reverse a payment, which could otherwise return the money twice.
-const reverseRefundToo = "if you have refunded it under another key, reverse that refund too"
+const reverseRefundToo = "if you have paid it back by a plain payment, reverse that refund too"
 
 // A Ledger describes what the mistake did to a built-in ledger.
 type Ledger struct {
@@ -34,6 +34,7 @@ type Payment struct {
 	Is       Move          `json:"is,omitzero"`        // without the mistake
 	KeyIs    undo.KeyState `json:"key_is"`             // before the repair
 	Reversal bool          `json:"reversal,omitempty"` // the ledger's reverse has made it
+	Refund   bool          `json:"refund,omitempty"`   // the ledger's refund has made it
 }
 
 // A Move is what a payment does. A deposit has no From, and a withdrawal no To.
@@ -76,6 +77,9 @@ func (p Payment) isUndone() bool { return p.Is == Move{} }
 // canBeRetried reports whether the payment is undone, and the real ledger still recognizes a retry.
 func (p Payment) canBeRetried() bool { return p.isUndone() && p.KeyIs == undo.KeyKept && !p.Reversal }
 
+// canBeReversed reports whether the payment can be retried, and reverse would make a retry fail.
+func (p Payment) canBeReversed() bool { return p.canBeRetried() && !p.Refund }
+
 func newBalance(b undo.Balance) Balance {
 	return Balance{Account: b.Account, Was: amountOf(b.Was), Is: amountOf(b.Is)}
 }
@@ -116,7 +120,7 @@ func (u *run) noteLedger(name string) Ledger {
 	found := u.replay.Ledger(name)
 	l := Ledger{Object: name, Payments: []Payment{}, Accounts: []Balance{}, Total: newBalance(found.Total), otherFields: found.OtherFields}
 	for _, p := range found.Payments {
-		l.Payments = append(l.Payments, Payment{Index: p.Index, Key: p.Key, Was: Move(p.Was), Is: Move(p.Is), KeyIs: p.KeyIs, Reversal: p.Reversal})
+		l.Payments = append(l.Payments, Payment{Index: p.Index, Key: p.Key, Was: Move(p.Was), Is: Move(p.Is), KeyIs: p.KeyIs, Reversal: p.Reversal, Refund: p.Refund})
 	}
 	for _, b := range found.Accounts {
 		l.Accounts = append(l.Accounts, newBalance(b))
@@ -144,6 +148,8 @@ func (u *run) showLedger(name string) {
 	}
 	if freed := l.paymentsThat(Payment.canBeRetried); len(freed) > 0 {
 		u.printf("  warning: --amend frees %s, so a late retry of an undone payment pays again", tty.Count(len(freed), "key"))
+	}
+	if slices.ContainsFunc(l.Payments, Payment.canBeReversed) {
 		u.printf("    if one may come, call %s instead, and undo the rest with --keep %s", u.reverseCall(name), name)
 		u.printf("    (%s)", reverseRefundToo)
 	}
@@ -155,12 +161,12 @@ func (u *run) showKeptLedger(name string) {
 	if reversed := l.paymentsThat(func(p Payment) bool { return p.isUndone() && p.KeyIs == undo.KeyReversed }); len(reversed) > 0 {
 		u.printf("  %s reversed already", tty.Count(len(reversed), "payment"))
 	}
-	isOther := func(p Payment) bool { return !p.canBeRetried() && !(p.isUndone() && p.KeyIs == undo.KeyReversed) }
+	isOther := func(p Payment) bool { return !p.canBeReversed() && !(p.isUndone() && p.KeyIs == undo.KeyReversed) }
 	if others := l.paymentsThat(isOther); len(others) > 0 {
 		u.printf("  %s to correct under new keys, unless you have done so", tty.Count(len(others), "payment"))
 		showFirst(u, others)
 	}
-	if kept := l.paymentsThat(Payment.canBeRetried); len(kept) > 0 {
+	if kept := l.paymentsThat(Payment.canBeReversed); len(kept) > 0 {
 		u.printf("  warning: --keep leaves the key of %s, so a call that repeats it succeeds without paying, even after a refund", tty.Count(len(kept), "undone payment"))
 		showFirst(u, kept)
 		u.printf("    %s refunds the payment, and makes such a call fail; %s", u.reverseCall(name), reverseRefundToo)

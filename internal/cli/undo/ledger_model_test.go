@@ -1,6 +1,7 @@
 package undo
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -18,13 +19,14 @@ import (
 
 var modelAccounts = []string{"ann", "bob", "shop"}
 
-// A modelCall is an attempt to pay or to reverse, and what came of it.
+// A modelCall is an attempt to pay, to refund or to reverse, and what came of it.
 type modelCall struct {
 	index    uint64
 	epoch    int // the number of pauses before it; a key outlasts one pause, but not two
 	key      string
 	move     Move
-	reverses string // the key of the payment that it refunds
+	returns  *modelCall // the payment that it refunds or reverses
+	reversal bool       // it returns all that is left of that payment
 	paid     bool
 	undone   bool
 }
@@ -70,10 +72,13 @@ func (m *ledgerModel) kept(key string) *modelCall {
 	return nil
 }
 
-// send makes a call, which pays if its key is free and its payer has the money.
+// send makes a call, which pays if its key is free and its payer has the money. No more is returned than was paid.
 func (m *ledgerModel) send(c modelCall, method string, args ...any) *modelCall {
 	c.epoch = m.epoch
 	c.paid = m.kept(c.key) == nil && (c.move.From == "" || m.balance(c.move.From) >= int(c.move.Amount))
+	if c.returns != nil && c.move.Amount > m.left(c.returns, nil) {
+		c.paid = false
+	}
 	c.index, _ = m.s.send(m.s.encodeCall(method, args...))
 	m.calls = append(m.calls, &c)
 	return &c
@@ -103,18 +108,52 @@ func (m *ledgerModel) payAtRandom() *modelCall {
 
 func opposite(move Move) Move { return Move{Amount: move.Amount, From: move.To, To: move.From} }
 
+// left returns what remains of a payment after its refunds, apart from the one to ignore.
+func (m *ledgerModel) left(payment, ignore *modelCall) int64 {
+	left := payment.move.Amount
+	for _, c := range m.standing() {
+		if c.returns == payment && c != ignore {
+			left -= c.move.Amount
+		}
+	}
+	return left
+}
+
+// refund returns a part of a payment, or all that is left, or tries to return more.
+func (m *ledgerModel) refund(payment *modelCall) {
+	c := modelCall{key: m.newKey(), move: opposite(payment.move), returns: payment}
+	c.move.Amount = 1 + m.rng.Int64N(payment.move.Amount)
+	if m.rng.IntN(4) == 0 {
+		c.move.Amount = max(m.left(payment, nil), 1)
+	}
+	for range 1 + m.rng.IntN(2) { // the second is a retry
+		m.send(c, "ledger:refund", payment.key, c.move.Amount, c.key)
+	}
+}
+
+func (m *ledgerModel) reverse(payment *modelCall) {
+	c := modelCall{key: "reversal " + payment.key, move: opposite(payment.move), returns: payment, reversal: true}
+	c.move.Amount = m.left(payment, nil)
+	m.send(c, "ledger:reverse", payment.key)
+}
+
 // traffic makes new payments, and retries, refunds and reverses recent ones.
 func (m *ledgerModel) traffic(calls int) {
 	for range calls {
 		recent := m.calls[len(m.calls)-1-m.rng.IntN(3)]
-		switch choice := m.rng.IntN(10); {
-		case choice < 2 && recent.reverses == "":
+		payment := cmp.Or(recent.returns, recent)
+		switch choice := m.rng.IntN(13); {
+		case choice < 2 && recent.returns == nil:
 			m.pay(recent.move, recent.key)
 		case choice == 2:
-			m.pay(opposite(recent.move), m.newKey())
-		case choice == 3 && recent.reverses == "" && m.kept(recent.key) == recent:
-			m.send(modelCall{key: "reversal " + recent.key, move: opposite(recent.move), reverses: recent.key}, "ledger:reverse", recent.key)
-		case choice == 4:
+			back := opposite(payment.move)
+			back.Amount = 1 + (back.Amount-1)/(1+m.rng.Int64N(2))
+			m.pay(back, m.newKey())
+		case (choice == 3 || choice == 4) && m.kept(payment.key) == payment:
+			m.reverse(payment)
+		case choice > 10 && m.kept(payment.key) == payment:
+			m.refund(payment)
+		case choice == 5:
 			time.Sleep(40 * time.Second)
 			m.epoch++
 		default:
@@ -148,11 +187,15 @@ func (m *ledgerModel) at(index uint64) *modelCall {
 	return m.calls[slices.IndexFunc(m.calls, func(c *modelCall) bool { return c.index == index })]
 }
 
-// collect lets a call pay after all. A later call with its key then becomes a retry.
+// collect lets a call pay after all. A later call with its key then becomes a retry, and refunds of that key are its own.
 func (m *ledgerModel) collect(c *modelCall) {
 	for _, later := range m.standing() {
-		if later.index > c.index && later.key == c.key && later.epoch-c.epoch < 2 {
+		switch {
+		case later.index < c.index || later.epoch-c.epoch >= 2:
+		case later.key == c.key:
 			later.paid = false
+		case later.returns != nil && later.returns.key == c.key:
+			later.returns = c
 		}
 	}
 	c.paid = true
@@ -198,12 +241,26 @@ func (m *ledgerModel) undo(bad *modelCall, mayRerun bool) {
 			newly = append(newly, c)
 		}
 	}
+	for _, c := range m.standing() {
+		if c.reversal && c.move.Amount != m.left(c.returns, c) {
+			m.reached["a reversal after an undone refund"]++
+			c.move.Amount = m.left(c.returns, c)
+		}
+	}
 	for _, c := range newly {
+		if c.returns != nil && !c.reversal {
+			m.reached["an undone refund"]++
+		}
 		if m.epoch-c.epoch >= 2 {
 			m.reached["an expired key"]++
 		}
 		refunds := func(later *modelCall) bool {
-			return later.index > c.index && later.move == opposite(c.move) && !slices.Contains(collected, later.index)
+			back := opposite(later.move)
+			if back.From != "" && back.To != "" { // a transfer back counts whatever its amount
+				back.Amount = c.move.Amount
+			}
+			moved := later.move.Amount > 0 && c.move.Amount > 0 && !later.reversal
+			return later.index > c.index && (later.returns == c || (back == c.move && moved)) && !slices.Contains(collected, later.index)
 		}
 		if slices.ContainsFunc(m.standing(), refunds) {
 			m.s.t.Errorf("the payment at index %d was undone, and its refund stands", c.index)
@@ -239,7 +296,7 @@ func TestAmendedLedgerEqualsAModel(t *testing.T) {
 			m.traffic(5)
 		})
 	}
-	for _, what := range []string{"fails", "refunds", "a rerun", "an expired key", "an undo across another"} {
+	for _, what := range []string{"fails", "refunds", "a rerun", "an expired key", "an undo across another", "an undone refund"} {
 		if *onlySeed < 0 && reached[what] == 0 {
 			t.Errorf("no seed has reached %q: %v", what, reached)
 		}
@@ -263,6 +320,7 @@ func TestAmendUnderTrafficAndALeaderKill(t *testing.T) {
 			stop := s.keepPaying(uint64(seed))
 			time.Sleep(50 * time.Millisecond)
 			o := s.amending(s.call("ledger:transfer", "ann", "shop", 300, "wrong"))
+			o.Rerun = []string{"ledger:transfer"} // the shop's payments to Ann are no refunds
 			time.Sleep(50 * time.Millisecond)
 
 			leader := s.Leader()

@@ -231,7 +231,7 @@ func TestAmendedLedgers(t *testing.T) {
 			s.call("fees:take", "f3")
 			fix := s.deploy("fees.lua", fmt.Sprintf(fees, `ledger:transfer("ann", "shop", 3, key) ledger:withdraw("ann", 1, key .. "+")`))
 			o := s.amending(bad)
-			o.Fix = fix
+			o = fixing(o, fix)
 			chunk := s.expectRefusal(o, "blocked").Blocks[0]
 			o.Indexes = append(o.Indexes, chunk.Indexes...)
 			s.mustUndo(o)
@@ -322,6 +322,38 @@ func TestPaymentsThatBlock(t *testing.T) {
 			s.expectBlock(s.amending(bad), "refunds ledger:transfer")
 			s.mustUndo(s.amending(bad, refund))
 			s.expectBalances(1000, 1000, 1000)
+		}},
+		{"a transfer of another amount back to the payer", func(s *scene) {
+			bad := s.call("store:buy", "sword", "ann")
+			part := s.call("ledger:transfer", "shop", "ann", 400, "part")
+			s.call("ledger:transfer", "shop", "bob", 400, "unrelated")
+			s.expectBlock(s.amending(bad), "refunds ledger:transfer")
+			s.mustUndo(s.amending(bad, part))
+			s.expectBalances(1000, 1400, 600)
+		}},
+		{"a partial refund of an undone payment", func(s *scene) {
+			bad := s.call("ledger:withdraw", "ann", 900, "wrong")
+			part := s.call("ledger:refund", "wrong", 400, "part")
+			s.expectBlock(s.amending(bad), "fails ledger:refund")
+			s.mustUndo(s.amending(bad, part))
+			s.expectBalances(1000, 1000, 1000)
+		}},
+		{"a partial refund of a payment that the mistake has raised", func(s *scene) {
+			s.exec("store.fee = 20")
+			bad := s.exec("store.fee = 30")
+			s.call("store:charge", "march")
+			part := s.call("ledger:refund", "march", 4, "part")
+			s.expectBlock(s.amending(bad), "refunds ledger:refund")
+			s.mustUndo(s.amending(bad, part))
+			s.expectBalances(980, 1000, 1000)
+		}},
+		{"a refund, although an earlier undo has taken back another payment with the expired key", func(s *scene) {
+			bad := s.call("ledger:transfer", "ann", "shop", 70, "twice")
+			time.Sleep(70 * time.Second)
+			again := s.call("ledger:deposit", "bob", 5, "twice")
+			s.mustUndo(s.amending(again))
+			s.call("ledger:transfer", "shop", "ann", 70, "refund")
+			s.expectBlock(s.amending(bad, again), "refunds ledger:transfer")
 		}},
 		{"a deposit to the payer, unless the printed --rerun names it", func(s *scene) {
 			bad := s.call("store:buy", "sword", "ann")
@@ -444,6 +476,23 @@ func TestKeysOfUndonePayments(t *testing.T) {
 			time.Sleep(70 * time.Second)
 			s.expectText(s.textOf(s.keeping(bad)), "don't refund it again")
 		}},
+		{"make a late retry fail after refunds of the whole amount, reverse and --keep", func(s *scene) {
+			bad := s.call("store:buy", "sword", "ann")
+			s.exec(`ledger:refund("sale/sword", 400, "a") ledger:refund("sale/sword", 500, "b")`)
+			s.expectText(s.textOf(s.keeping(bad)), keptKey, "ledger:reverse(key)")
+			s.call("ledger:reverse", "sale/sword")
+			s.failingCall("store:buy", "sword", "ann")
+			time.Sleep(70 * time.Second)
+			s.expectText(s.textOf(s.keeping(bad)), "don't refund it again")
+			s.expectBalances(1000, 1000, 1000)
+		}},
+		{"are not advised to be reversed if they are those of refunds", func(s *scene) {
+			s.call("store:buy", "sword", "ann")
+			o := s.amending(s.call("ledger:refund", "sale/sword", 400, "wrong"))
+			s.expectText(s.textOf(o), "late retry", "!reverse(key) instead", "repaired")
+			s.call("ledger:refund", "sale/sword", 900, "right")
+			s.expectBalances(1000, 1000, 1000)
+		}},
 		{"stop giving goods away once the payment and its refund are reversed", func(s *scene) {
 			bad := s.call("store:buy", "sword", "ann")
 			s.call("ledger:transfer", "shop", "ann", 900, "refund")
@@ -516,6 +565,21 @@ func TestAmendIsRefused(t *testing.T) {
 			s.expectRefusal(s.amending(s.call("ledger:open", "eve")), "lacks the field order")
 		}},
 	})
+	for edit, format := range map[string]string{
+		"adds a word":        `"EUR %s %d %d %s %s", kind`,
+		"decorates accounts": `"%s %d %d @%s %s", kind`,
+	} {
+		runStories(t, []story{{"for a copy that " + edit + " to its records, which --keep gets past", func(s *scene) {
+			s.deploy("ledger.lua", strings.Replace(s.releasedLedger("0676f8ce"), `"%s %d %d %s %s", kind`, format, 1))
+			s.openStore()
+			bad := s.call("store:buy", "sword", "ann")
+			s.call("ledger:transfer", "shop", "ann", 900, "refund")
+			s.expectRefusal(s.amending(bad), fmt.Sprint("has not recorded the payment at index ", bad))
+			s.expectAdvice(s.accepting(bad), "built_in ledger", "its own methods", "--amend")
+			s.mustUndo(s.keeping(bad))
+			s.expectBalances(1000, 1000, 1000)
+		}}})
+	}
 }
 
 // The refusal for a queue lists the jobs that each undone call has added or removed, and none of its fields.

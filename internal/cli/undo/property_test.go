@@ -17,7 +17,7 @@ import (
 // random numbers, which differ between two clusters. So do the timer ids, which it keeps apart.
 func market(version int, fee, scale string) string {
 	return fmt.Sprintf(`
-local Market = object("market", {version = %d})
+local Market = object("market", {version = %d, strict = false}) -- every call has the same arguments
 function Market:init() self.cents, self.orders, self.log, self.seen, self.timers = {a = 30, b = 30}, {}, {}, {}, {} end
 function Market:migrate() for who, n in pairs(self.cents) do self.cents[who] = n * %s end end
 function Market.replicated:add(who, n) self.cents[who] = (self.cents[who] or 0) + n - %s end
@@ -152,7 +152,7 @@ func (p *pair) mistake() Options {
 		p.clean.deploy("market.lua", corrected)
 		p.nextSecond()
 		p.traffic(4, false)
-		o.Fix = p.real.deploy("market.lua", corrected)
+		o = fixing(o, p.real.deploy("market.lua", corrected))
 		return o
 	case 2:
 		o := p.real.options()

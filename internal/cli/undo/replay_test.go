@@ -155,10 +155,37 @@ func TestLaterCalls(t *testing.T) {
 			s.expectDifference(s.options(bad), "failed bank:spend", "declined bank:try")
 			s.expect("bank.cents.ann", "1000")
 		}},
-		{"are left out if they duplicate the mistake", func(s *scene) {
+		{"differ if they would have had nothing to change", func(s *scene) {
+			bad := s.call("bank:set", "ann", 0)
+			s.call("bank:set", "ann", 1000)
+			s.call("bank:add", "bob", 1)
+			s.expectDifference(s.options(bad), "needless bank:set")
+		}},
+		{"differ if they would have had no timer to cancel", func(s *scene) {
+			s.deploy("dun.lua", `local Dun = object "dun"
+function Dun.replicated:start() self.timer = after(100, "start") end
+function Dun.replicated:paid() if self.timer then cancel(self.timer) end end`)
+			bad := s.call("dun:start")
+			s.call("dun:paid")
+			s.expectDifference(s.options(bad), "needless dun:paid")
+		}},
+		{"don't differ for a needless change that is kept, or that a timer or a setter has made", func(s *scene) {
+			cluster.DeployBuiltins(s.t, s.client, "kv")
+			s.exec(`kv:set("a", 1) bank:later("x", 1, "set", "bob", 1000)`)
+			o := s.options(s.exec(`bank.cents.ann, bank.cents.bob = 2000, 0 kv.data.a = 2`))
+			s.call("kv:set", "a", 1)
+			time.Sleep(2 * time.Second)
+			s.deploy("vip.lua", `local Vip = object "vip" function Vip.replicated:note() if bank.cents.ann > 1000 then self.ann = true end end`)
+			s.call("vip:note")
+			o.Keep = keep("vip")
+			s.expectDifference(o, "other_result kv:set")
+			s.expect("{bank.cents.ann, vip.ann}", "[1000,true]")
+		}},
+		{"are left out if they duplicate the mistake, but only with --skip", func(s *scene) {
 			bad := s.call("bank:topup", "p1", "ann", 500)
 			s.call("bank:topup", "p1", "ann", 500)
-			if report := s.mustUndo(s.options(bad)); report.Duplicates != 1 {
+			s.expectBlock(s.options(bad), "ambiguous bank:topup")
+			if report := s.mustUndo(s.choose(s.options(bad), "--skip")); report.Duplicates != 1 {
 				s.t.Errorf("%d duplicates, expected 1", report.Duplicates)
 			}
 			s.expect("bank.cents.ann", "1000")
@@ -292,7 +319,7 @@ func TestTimers(t *testing.T) {
 			time.Sleep(2 * time.Second)
 			_, err := s.client.DiscardTimers(s.t.Context(), 1)
 			s.must(err)
-			o.Fix = s.deploy("bank.lua", bank)
+			o = fixing(o, s.deploy("bank.lua", bank))
 			time.Sleep(time.Second)
 			differences := s.expectRefusal(o, "not confirmed").Differences
 			s.expectFindings(differences, "failed bank:set")
@@ -392,10 +419,6 @@ func TestDeploys(t *testing.T) {
 function Shop:init() self.price, self.total = 2.5, 0 end
 function Shop:migrate() self.price = %s end
 function Shop.replicated:sell() self.total = self.total + self.price * %s end`, version, rounding, factor)
-	}
-	fixing := func(o Options, fix uint64) Options {
-		o.Fix = fix
-		return o
 	}
 	runStories(t, []story{
 		{"are replaced by their fix, with their migration", func(s *scene) {

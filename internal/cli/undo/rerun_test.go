@@ -92,30 +92,29 @@ func TestRerunOfOneCall(t *testing.T) {
 			}
 			s.expectPaid(paid + "w")
 		}},
-		{"is offered for a real payment that looks like a duplicate of the test's", func(s *scene) {
+		{"answers for a real payment that looks like a duplicate of the test's", func(s *scene) {
 			o := s.payByMistake("a")
-			payments := s.callEach("store:pay", strings.Repeat("a", undo.IndexesMax+1))
-			report, text := s.preview(o)
-			if !strings.Contains(text, fmt.Sprint("had no effect: ", payments[0], " ")) || !strings.Contains(text, "--rerun INDEX") {
-				s.t.Errorf("the report does not offer the flag for index %d:\n%s", payments[0], text)
-			}
+			payments := s.callEach("store:pay", "aa")
+			s.expectBlock(o, "ambiguous store:pay")
+			report, text := s.preview(s.choose(o, "--skip"))
+			s.expectText(text, fmt.Sprint("had no effect: ", payments[0], " "))
 			encoded, err := json.Marshal(report)
 			s.must(err)
-			if want := `"duplicate_indexes":` + strings.ReplaceAll(fmt.Sprint(payments), " ", ","); !strings.Contains(string(encoded), want) {
-				s.t.Errorf("the JSON is %s, expected %s in it", encoded, want)
-			}
+			s.expectText(string(encoded), fmt.Sprintf(`"duplicate_indexes":[%d,%d]`, payments[0], payments[1]))
 			o.RerunIndexes = payments[:1]
 			s.mustUndo(o)
 			s.expectPaid("a")
 		}},
-		{"is not offered for a duplicate that would set a timer", func(s *scene) {
-			s.deploy("once.lua", `local Once = object "once"
-function Once.replicated:start() self.timer = self.timer or after(100, "start") end`)
-			o := s.accepting(s.call("once:start"))
-			duplicate := s.call("once:start")
-			if _, text := s.preview(o); !strings.Contains(text, fmt.Sprint("had no effect: ", duplicate)) || strings.Contains(text, "--rerun") {
-				s.t.Errorf("expected the index %d, and no --rerun:\n%s", duplicate, text)
-			}
+		{"is not needed for that, since the method will do, also in later undos", func(s *scene) {
+			older := s.accepting(s.call("bank:add", "ann", 1))
+			s.deploy("till.lua", `local Till = object "till" function Till.replicated:pay() self.paid = self.paid or index() end`)
+			o := s.accepting(s.call("till:pay"))
+			real := s.call("till:pay")
+			s.mustUndo(s.choose(o, "--rerun"))
+			older = s.adding(older, s.advised(older, "to this one: "))
+			s.expectRefusal(s.choose(older, "--skip"), "pass --rerun till:pay instead")
+			s.mustUndo(s.choose(older, "--rerun"))
+			s.expect("till.paid", fmt.Sprint(real))
 		}},
 		{"is left out of the arguments that take its undo back", func(s *scene) {
 			o := s.payByMistake("a")
@@ -144,9 +143,7 @@ function Once.replicated:start() self.timer = self.timer or after(100, "start") 
 			older := s.call("bank:add", "ann", 1)
 			o := s.payByMistake("ab")
 			real := s.callAs("customer", "store:pay", "a")
-			if repair := s.mustUndo(s.adding(o, fmt.Sprint("--rerun ", real))).Index; !s.logged(repair).NewerThan010 {
-				s.t.Error("release 0.10 would replay this undo without the payment")
-			}
+			s.mustUndo(s.adding(o, fmt.Sprint("--rerun ", real)))
 			s.expectRefusal(o, fmt.Sprint("--rerun ", real))
 			s.undoAsAdvised(older)
 			s.expect("bank.cents.ann", "1000")

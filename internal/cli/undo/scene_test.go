@@ -147,6 +147,12 @@ func (s *scene) options(indexes ...uint64) Options {
 	}
 }
 
+// fixing returns the options with --fix for all their indexes.
+func fixing(o Options, fix uint64) Options {
+	o.Fixes = []command.Fix{{Of: o.Indexes, By: fix}}
+	return o
+}
+
 func keep(paths ...string) (kept []undo.Kept) {
 	for _, text := range paths {
 		k := undo.Kept{Text: text}
@@ -167,6 +173,7 @@ func (s *scene) adding(o Options, arguments string) Options {
 		return n
 	}
 	words := strings.Fields(strings.ReplaceAll(strings.TrimPrefix(arguments, "syncsh undo"), "=", " "))
+	fixed := len(o.Indexes) // the number of indexes before the last --fix
 	for i := 0; i < len(words); i++ {
 		word, value := words[i], ""
 		if strings.HasPrefix(word, "--") {
@@ -181,7 +188,8 @@ func (s *scene) adding(o Options, arguments string) Options {
 		case word == "--import":
 			o.Imports = append(slices.Clip(o.Imports), number(value))
 		case word == "--fix":
-			o.Fix = number(value)
+			o.Fixes = append(slices.Clip(o.Fixes), command.Fix{Of: o.Indexes[fixed:], By: number(value)})
+			fixed = len(o.Indexes)
 		case word == "--keep":
 			o.Keep = slices.Concat(o.Keep, keep(value))
 		case word == "--amend":

@@ -88,7 +88,7 @@ func TestRanges(t *testing.T) {
 				}
 			}
 			o.Indexes = []uint64{deploy}
-			o.Fix = s.deploy("bank.lua", bank)
+			o = fixing(o, s.deploy("bank.lua", bank))
 			if got := s.mustUndo(o).Unselected; got.Deploys != 0 {
 				s.t.Errorf("the report lists %+v, although the deploy is undone", got)
 			}

@@ -333,7 +333,7 @@ func TestUnusableHistory(t *testing.T) {
 		{"with a gap", func(s *scene) {
 			o := s.options(s.call("bank:add", "ann", 500))
 			for range 16 {
-				s.call("bank:add", "ann", 1, strings.Repeat("x", 700<<10))
+				s.exec(`bank:add("ann", 1)`, strings.Repeat("x", 700<<10))
 			}
 			o.FS = o.FS.(*persist.MemFS).Clone()
 			names, err := o.FS.List(o.Data)

@@ -14,10 +14,15 @@ func (r *Replay) keepsObject(name string) bool {
 	return slices.ContainsFunc(r.mistake.keep, func(k Kept) bool { return len(k.Path) == 1 && k.Path[0] == lua.LString(name) })
 }
 
+// isKept reports whether a path has its real value on the ideal machine, whatever a step does there.
+func (r *Replay) isKept(p path) bool {
+	return r.remembersSweep(p) || slices.ContainsFunc(r.mistake.keep, func(k Kept) bool { return hasPrefix(p, k.Path) })
+}
+
 // keep copies to the ideal machine whatever is kept at or below a path that either machine has written.
 func (r *Replay) keep(written path) error {
-	if err := r.keepSweep(written); err != nil {
-		return err
+	if r.remembersSweep(written) {
+		return r.copyReal(written)
 	}
 	for _, kept := range r.mistake.keep {
 		p := written

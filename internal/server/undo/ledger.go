@@ -14,8 +14,8 @@ import (
 // That flag changes nothing on the ideal machine, so a later undo arrives at the same ledger without it.
 //
 // ledger_payments.go compares the payments of the two machines, and blocks those that would move money twice.
-// ledger_bookkeeping.go keeps the repair small. ledger_report.go describes the outcome. They all rely on these
-// fields, which the script of every release has:
+// ledger_retries.go follows retries. ledger_bookkeeping.go keeps the repair small. ledger_report.go describes the
+// outcome. They all rely on these fields, which the script of every release has:
 //
 //	accounts[name]   a balance
 //	total, count     the sum and the number of the balances
@@ -59,6 +59,9 @@ func (r *Replay) checkAmendable(object string) error {
 		if valueAt(r.ideal, field(object, name)) == lua.LNil {
 			return fmt.Errorf("%s lacks the field %s of the built-in ledger, so its payments can't be compared; correct it with its methods, and then use --keep %[1]s", object, name)
 		}
+	}
+	if index := r.paymentsIn(object).unreadable; index != 0 {
+		return fmt.Errorf("%s has not recorded the payment at index %d as the built-in ledger does, so a refund would go unnoticed; correct it with its methods, and then use --keep %[1]s", object, index)
 	}
 	for _, earlier := range r.undosInEffect() {
 		if slices.Contains(earlier.Keep, object) {

@@ -33,6 +33,7 @@ type Payment struct {
 	Was, Is  Move     // really, and without the mistake
 	KeyIs    KeyState // in the real ledger; only Replay.Ledger sets it
 	Reversal bool     // the ledger's reverse has made it, so no caller has its key
+	Refund   bool     // the ledger's refund has made it, so it can't be reversed
 
 	id     paymentID // in the real ledger
 	origin origin
@@ -52,7 +53,14 @@ func (o origin) undoneBy(u command.Undo) bool {
 // A paymentList has the payments in which the machines differ, for one ledger.
 type paymentList struct {
 	payments []Payment
-	refunds  map[Move]bool // the moves that would make up for those that were really made
+	// refunds has the moves that would make up for those that were really made. A transfer has no amount here.
+	refunds map[Move]bool
+	// keys has those of the payments that were really made.
+	keys map[string]bool
+	// undoneKeys has those under which an undone call has paid.
+	undoneKeys map[string]bool
+	// unreadable is the index of the first step whose payments don't explain its writes, or 0.
+	unreadable uint64
 	// doubts has the findings for the payments that block.
 	doubts []*Finding
 	// reversed has the real payments that reverse has refunded, since the ledger forgets that with their keys.
@@ -76,6 +84,7 @@ func (l *paymentList) add(p Payment) {
 	if p.Was == (Move{}) {
 		return
 	}
+	l.keys[p.Key] = true
 	l.addRefunds(p.Was, p.Was.Amount)
 	if p.Is.From == p.Was.From && p.Is.Amount < p.Was.Amount { // an overcharge is refunded with the difference
 		l.addRefunds(p.Was, p.Was.Amount-p.Is.Amount)
@@ -84,8 +93,17 @@ func (l *paymentList) add(p Payment) {
 
 // addRefunds records the moves that return an amount of a payment to its payer.
 func (l *paymentList) addRefunds(paid Move, amount int64) {
-	l.refunds[Move{Amount: amount, From: paid.To, To: paid.From}] = true
+	l.refunds[asRefund(Move{Amount: amount, From: paid.To, To: paid.From})] = true
 	l.refunds[Move{Amount: amount, To: paid.From}] = true
+}
+
+// asRefund returns a move as paymentList.refunds has it. A transfer back to the payer may be a refund whatever its
+// amount. A deposit or a withdrawal has no second account, so only its amount can relate it to a payment.
+func asRefund(move Move) Move {
+	if move.From != "" && move.To != "" {
+		move.Amount = 0
+	}
+	return move
 }
 
 // remove drops the payments that an undo has amended, along with their refunds.
@@ -93,6 +111,7 @@ func (l *paymentList) remove(isAmended func(Payment) bool) {
 	all := l.payments
 	l.payments = nil
 	clear(l.refunds)
+	clear(l.keys)
 	for _, p := range all {
 		if isAmended(p) {
 			l.amended[p.Key] = p
@@ -104,7 +123,13 @@ func (l *paymentList) remove(isAmended func(Payment) bool) {
 
 func (r *Replay) paymentsIn(ledger string) *paymentList {
 	if r.payments[ledger] == nil {
-		r.payments[ledger] = &paymentList{refunds: map[Move]bool{}, reversed: map[paymentID]bool{}, amended: map[string]Payment{}}
+		r.payments[ledger] = &paymentList{
+			refunds:    map[Move]bool{},
+			keys:       map[string]bool{},
+			undoneKeys: map[string]bool{},
+			reversed:   map[paymentID]bool{},
+			amended:    map[string]Payment{},
+		}
 	}
 	return r.payments[ledger]
 }
@@ -123,18 +148,43 @@ func (r *Replay) comparePayments(s *step, ledger string) {
 	real := keysSet(r.real, s.real, ledger, "keys")
 	ideal := keysSet(r.ideal, s.ideal, ledger, "keys")
 	was, is := movesOf(r.real, ledger, real), movesOf(r.ideal, ledger, ideal)
+	list := r.paymentsIn(ledger)
+	if list.unreadable == 0 && !(explains(was, s.real, ledger) && explains(is, s.ideal, ledger)) {
+		list.unreadable = s.real.Index
+	}
 	for _, key := range union(real, ideal) {
-		r.judgePayment(s, ledger, was[key], is[key])
+		if s.ideal == nil {
+			list.undoneKeys[key.String()] = true
+		}
+		r.judgePayment(s, ledger, key, was[key], is[key])
 		r.notePayment(s, ledger, key, was[key], is[key])
 	}
 	if account := r.spender(s, ledger, real, was, is); account != "" {
-		r.doubtPayment(Spends, s, field(ledger, "accounts", lua.LString(account)))
+		r.doubtPayment(Spends, s, field(ledger, "accounts", lua.LString(account)), false)
 	}
-	for _, key := range real {
-		if original := valueAt(r.real, entryField(ledger, key, "reverses")); original != lua.LNil {
-			r.paymentsIn(ledger).reversed[r.realID(ledger, original)] = true
+	for _, p := range s.real.Writes {
+		if len(p) < 3 || !hasPrefix(p, field(ledger, "keys")) {
+			continue
+		}
+		if _, reversed := parseMove(whatOf(r.real, ledger, p[2])); reversed {
+			list.reversed[r.realID(ledger, p[2])] = true
 		}
 	}
+}
+
+// explains reports whether the payments of an effect could be read, and name only accounts that it has written.
+// Those of an edited ledger may not. e may be nil if there are none.
+func explains(moves map[lua.LValue]Move, e *luafsm.Effect, ledger string) bool {
+	if len(moves) == 0 {
+		return true
+	}
+	written := newPathSet(e.Writes)
+	for account, net := range netEffects(moves) {
+		if account != "" && net != 0 && !written.overlaps(field(ledger, "accounts", lua.LString(account))) {
+			return false
+		}
+	}
+	return !slices.Contains(slices.Collect(maps.Values(moves)), Move{})
 }
 
 // compareAmended follows an earlier undo that has changed the real ledger. The payments that it has taken back
@@ -152,7 +202,13 @@ func (r *Replay) compareAmended(s *step, ledger string, earlier command.Undo) {
 		}
 	}
 	list := r.paymentsIn(ledger)
-	list.remove(func(p Payment) bool { return rewritten[p.Key] || p.origin.undoneBy(earlier) })
+	newest := map[string]uint64{} // an older payment had the key only until it expired
+	for _, p := range list.payments {
+		newest[p.Key] = p.Index
+	}
+	list.remove(func(p Payment) bool {
+		return (rewritten[p.Key] && p.Index == newest[p.Key]) || p.origin.undoneBy(earlier)
+	})
 	for _, key := range keys {
 		delete(list.reversed, r.realID(ledger, key))
 		r.notePayment(s, ledger, key, moveOf(r.real, ledger, key), r.moveWithoutMistake(s, ledger, key))
@@ -186,6 +242,7 @@ func (r *Replay) notePayment(s *step, ledger string, key lua.LValue, was, is Mov
 		Was:      was,
 		Is:       is,
 		Reversal: valueAt(r.real, entryField(ledger, key, "reverses")) != lua.LNil,
+		Refund:   valueAt(r.real, entryField(ledger, key, "refunds")) != lua.LNil,
 		id:       r.realID(ledger, key),
 		origin:   origin{s.real.Index, importedAt, traitsOf(&s.Command)},
 	})
@@ -233,35 +290,44 @@ func netEffects(moves map[lua.LValue]Move) map[string]int64 {
 }
 
 // judgePayment judges what a later step has paid under one key, really and in the replay.
-func (r *Replay) judgePayment(s *step, ledger string, was, is Move) {
+func (r *Replay) judgePayment(s *step, ledger string, key lua.LValue, was, is Move) {
 	if !r.judgesPayments(s, ledger) {
 		return
 	}
 	fixing := len(r.corrected) > 0 // the operator has asked for what the corrected script pays
+	retry := r.paymentsIn(ledger).undoneKeys[key.String()]
 	switch {
-	case was == Move{} && is != Move{} && !fixing:
-		r.doubtPayment(Pays, s, path{lua.LString(ledger)})
-	case was == is && was != Move{} && r.paymentsIn(ledger).refunds[was]:
-		r.doubtPayment(Refunds, s, path{lua.LString(ledger)})
+	case was == Move{} && is != Move{} && (retry || !fixing):
+		r.doubtPayment(Pays, s, path{lua.LString(ledger)}, retry)
+	case was == is && was != Move{} && r.mayRefund(ledger, key, was):
+		r.doubtPayment(Refunds, s, path{lua.LString(ledger)}, false)
 	case was != is && s.isMigration() && r.amends(ledger): // runAndJudge asks for consent to the other steps
 		r.add(newFinding(OtherPayment, r.methodOf(s), ledger, s.example()))
 	}
 }
 
+// mayRefund reports whether the real payment with a key may return money of one that differs.
+func (r *Replay) mayRefund(ledger string, key lua.LValue, move Move) bool {
+	list := r.paymentsIn(ledger)
+	paid, isRefund := valueAt(r.real, entryField(ledger, key, "refunds")).(lua.LString)
+	return (isRefund && list.keys[string(paid)]) || list.refunds[asRefund(move)]
+}
+
 // doubtPayment blocks a step for its payment, unless --rerun has answered for it. at is the ledger, or an account.
-func (r *Replay) doubtPayment(kind Kind, s *step, at path) {
+func (r *Replay) doubtPayment(kind Kind, s *step, at path, retry bool) {
 	ledger := at[0].String()
 	method := r.methodOf(s)
 	switch {
 	case hasIndex(r.mistake.name.RerunIndexes, s.real.Index):
 		s.allowed = true
-	case slices.Contains(r.mistake.name.Rerun, method):
+	case slices.Contains(r.mistake.name.Rerun, method) && !retry:
 	default:
 		f := newFinding(kind, method, ledger, s.example())
 		if len(at) > 1 {
 			f.Path = encodePath(at)
 		}
 		f.Migration = s.isMigration()
+		f.Retry = retry
 		list := r.paymentsIn(ledger)
 		list.doubts = merged(list.doubts, f)
 	}

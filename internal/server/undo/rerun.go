@@ -77,6 +77,7 @@ type trial struct {
 	result     []byte
 	hasEffect  bool
 	repairable bool // it sets no timer, and changes no object that the repair must not change
+	retries    bool // it pays under the key of an undone payment
 }
 
 // tryCall runs a call on the ideal machine, and rolls it back.
@@ -91,6 +92,7 @@ func (r *Replay) tryCall(rerun func() *luafsm.Effect) trial {
 		result:     result,
 		hasEffect:  command.Succeeded(result) && !changedNothing(e),
 		repairable: len(setBy(e)) == 0 && !slices.ContainsFunc(e.Writes, isBuiltIn),
+		retries:    command.Succeeded(result) && r.retries(e),
 	}
 }
 
