@@ -36,18 +36,20 @@ def load() -> int:
 
 
 def follow(index: int) -> None:
-    """Applies the events after a log index. Returns if some of them are no longer retained."""
+    """Applies the events after a log index. Returns if the copy must be loaded again."""
     try:
-        for event in cluster.events("sale", from_index=index):
-            if event["object"] != "sales":  # an instance emits the same topic
+        for event in cluster.events("*", from_index=index):
+            if event["object"] != "sales":
                 continue
+            if event["topic"] == "syncsh.undo":  # it doesn't say which rows have changed
+                return
             with db:
                 store(*event["values"])
                 # The same call may have emitted more events, so a restart repeats all of them.
                 db.execute("update position set log_index = ?", (event["index"] - 1,))
             print("copied", event["values"][0], flush=True)
     except SyncshError as e:
-        if e.code != "not_found":
+        if e.code != "not_found":  # some events are no longer retained
             raise
 
 

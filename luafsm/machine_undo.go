@@ -1,0 +1,24 @@
+package luafsm
+
+import (
+	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/raft"
+)
+
+// announceUndo emits an event on each object that an Exec command changes, if it is an undo. Its writes come from
+// no method, so a copy that is fed by events would otherwise stay wrong. eventsCallMax does not apply, since an
+// undo can't be split.
+func (m *Machine) announceUndo(fields []byte) {
+	if m.limits.has(quirkSilentUndo) {
+		return
+	}
+	x := m.prog.x
+	noValues := codec.AppendArrayLen(nil, 0)
+	for _, name := range command.UndoneObjects(fields) {
+		if m.roots.named(name) != nil {
+			x.must(x.Steps(eventSteps))
+			x.events = append(x.events, Event{Index: raft.Index(x.index), Object: name, Topic: command.UndoTopic, Values: noValues})
+		}
+	}
+}
