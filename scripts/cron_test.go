@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -122,6 +123,34 @@ func TestCronNext(t *testing.T) {
 	} {
 		if got := fmt.Sprint(c.query("next", args...)); !strings.Contains(got, want) {
 			t.Errorf("%v: got %s, want %s", args, got, want)
+		}
+	}
+}
+
+// A method can convert hundreds of times, in any zone, within and after the zone's recorded changes.
+func TestCronDateIsCheap(t *testing.T) {
+	const stepsMax = 1500
+	module, _ := scripts.Module(scripts.Cron)
+	m, index := luafsm.NewCurrent(luafsm.Options{}), raft.Index(0)
+	charge := func(c []byte) uint64 {
+		before := m.Charged().Steps
+		index++
+		m.Apply(raft.Entry{Index: index, Span: 1, Kind: raft.EntryBatch, Data: command.AppendBatch(nil, command.BatchHead{}, c)}, &luafsm.Results{})
+		return m.Charged().Steps - before
+	}
+	charge(command.AppendDeploy(nil, 0, 0, []command.Script{module, {Name: "t.lua", Source: `local cron = require "syncsh.cron"
+local T = object "t"
+function T.replicated:date(time, zone) cron.date(time, zone) end`}}))
+	for _, line := range regexp.MustCompile(`(?m)([^,]+),\|`).FindAllStringSubmatch(zones.BuiltIn().Source, -1) {
+		for _, at := range []float64{1.3e9, 1.8e9, 1.815e9, 4e9} {
+			args, err := client.EncodeArgs(at, line[1])
+			if err != nil {
+				t.Fatal(err)
+			}
+			steps := charge(command.AppendCall(nil, 0, 0, "t", "date", args))
+			if steps < 100 || steps >= stepsMax {
+				t.Fatalf("%s at %.0f: %d instructions, want 100 to %d", line[1], at, steps, stepsMax)
+			}
 		}
 	}
 }
