@@ -26,6 +26,10 @@ func (l *limits) notation() lualib.Notation {
 	return lualib.AllDigits
 }
 
+func (h host) Quirks() luastd.Quirks {
+	return luastd.Quirks{RoundedTimes: h.limits.has(quirkRoundedTimes), FindChargesRest: h.limits.has(quirkFindChargesRest)}
+}
+
 func (h host) Notation() lualib.Notation        { return h.limits.notation() }
 func (h host) Call(nargs, nresults int)         { h.call(nargs, nresults) }
 func (h host) Place(level int) string           { return placeAt(h.position(level)) }

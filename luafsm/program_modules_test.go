@@ -100,6 +100,20 @@ func TestUUIDsAreReplicated(t *testing.T) {
 	}
 }
 
+// All queries of one version would draw the same UUID, so they can't draw one.
+func TestQueriesRefuseRandomUUIDs(t *testing.T) {
+	r := newRig(t)
+	r.mustDeploy("a.lua", `local uuid, A = require("syncsh.uuid"), object "a"
+function A.query:draw(version) return #uuid[version]() end
+function A.query:named() return #uuid.v5("6ba7b810-9dad-11d1-80b4-00c04fd430c8", "a") end
+function A.replicated:new(version) return self:draw(version) end`)
+	for _, version := range []string{"v4", "v7"} {
+		r.expectPart(version+" in a query", show(r.query(command.AppendQuery(nil, "a", "draw", args(version)))), "a.lua:2: uuid: v4 and v7 are not available in query methods")
+		r.expect(version+" in a query method that a replicated one calls", show(r.call("a", "new", version)), "36")
+	}
+	r.expect("v5 in a query", show(r.query(command.AppendQuery(nil, "a", "named", nil))), "36")
+}
+
 // A call to a function of a built-in Lua module must be charged steps in proportion to the size of
 // its input.
 func TestModulesAreMetered(t *testing.T) {

@@ -59,6 +59,21 @@ func (s timerStore) remove(name string, id int64, entry lua.LValue) *state.Table
 	return record
 }
 
+// record returns a timer's record and the section that has it, or nil and "".
+func (s timerStore) record(id int64) (record *state.Table, section string) {
+	for _, section := range []string{sectionTimers, sectionParked, sectionFailed} {
+		timers := s.store.Section(section)
+		value := timers.Get(nil, lua.LNumber(id))
+		if key, pending := value.(lua.LString); pending {
+			value = timers.Get(nil, key)
+		}
+		if record, ok := state.TableOf(value); ok {
+			return record, section
+		}
+	}
+	return nil, ""
+}
+
 // take removes the timer with the given id from any section, and returns it. The record is nil if there is none.
 func (s timerStore) take(id int64) placedTimer {
 	for _, section := range []string{sectionTimers, sectionParked, sectionFailed} {

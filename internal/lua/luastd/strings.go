@@ -84,7 +84,11 @@ func pushCaptures(h Host, l *lua.LState, s string, list []lualib.Capture) int {
 
 func stringFind(h Host, l *lua.LState) int {
 	s := String(h, l, 1)
-	m, ok, err := lualib.Find(h, s, String(h, l, 2), OptInt(h, l, 3, 1), lua.LVAsBool(l.Get(4)))
+	find := lualib.Find
+	if h.Quirks().FindChargesRest {
+		find = lualib.FindChargingRest
+	}
+	m, ok, err := find(h, s, String(h, l, 2), OptInt(h, l, 3, 1), lua.LVAsBool(l.Get(4)))
 	h.Must(err)
 	if !ok {
 		return Push(l, lua.LNil)

@@ -47,6 +47,7 @@ func TestModules(t *testing.T) {
 		`time.parse("2023-02-29T00:00:00Z")`:                                                       `error`,
 		`time.parse("2023-13-01T00:00:00Z")`:                                                       `error`,
 		`time.parse("2023-01-01T00:00:00")`:                                                        `error`,
+		`time.format(time.parse("2026-10-31 23:59:59.9999999+00"))`:                                `"2026-10-31T23:59:59.999Z"`,
 		`time.format(1.7e12)`:                                                                      `error`,
 		`table.equal(time.date(951827696.5), {year = 2000, month = 2, day = 29, hour = 12, min = 34, sec = 56, wday = 3, yday = 60})`: `true`,
 		`time.time(time.date(951827696)), time.format(time.time({year = 2024, month = 15, day = 0}))`:                                 `951827696, "2025-02-28T00:00:00Z"`,
