@@ -1,6 +1,7 @@
 package luafsm
 
 import (
+	"github.com/syncsh/syncsh/internal/stable"
 	"github.com/syncsh/syncsh/luafsm/internal/printer"
 	"github.com/syncsh/syncsh/luafsm/state"
 	lua "github.com/yuin/gopher-lua"
@@ -46,7 +47,7 @@ func (x *exec) tableText(t *state.Table, room int) string {
 	text := printer.Value(x.view, t, printer.Limits{Room: room, Depth: printer.DepthMax})
 	x.printedTables += len(text)
 	if len(text) > room {
-		return printer.Shortened(text, max(room-len("..."), 0))
+		return stable.Shortened(text, max(room-len("..."), 0))
 	}
 	return text
 }

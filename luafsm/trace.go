@@ -3,7 +3,7 @@ package luafsm
 import (
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/luacode"
-	"github.com/syncsh/syncsh/luafsm/internal/printer"
+	"github.com/syncsh/syncsh/internal/stable"
 	"github.com/syncsh/syncsh/luafsm/internal/tracerows"
 	"github.com/syncsh/syncsh/luafsm/state"
 	lua "github.com/yuin/gopher-lua"
@@ -298,6 +298,6 @@ func (t *lineTracer) rowOf(c *tracedCall, kind, text string) tracerows.Row {
 		t.work += len(text) / itemsPerWork
 	}
 	return tracerows.Row{TraceRow: command.TraceRow{
-		Kind: kind, Depth: uint64(t.shownDepth(c.depth)), Script: c.at.cost.Script, Line: c.at.cost.Line, Text: printer.Shortened(text, tracedRowMax),
+		Kind: kind, Depth: uint64(t.shownDepth(c.depth)), Script: c.at.cost.Script, Line: c.at.cost.Line, Text: stable.Shortened(text, tracedRowMax),
 	}}
 }

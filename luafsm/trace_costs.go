@@ -8,7 +8,6 @@ import (
 
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/stable"
-	"github.com/syncsh/syncsh/luafsm/internal/printer"
 )
 
 // lineCosts attributes a call's charges to its lines.
@@ -38,7 +37,7 @@ func (t *lineTracer) costOf(script string, line int) *command.LineCost {
 		t.fixedBytes += lineCostBytes
 		t.costs[at] = &command.LineCost{Script: script, Line: uint64(line)}
 		if lines := t.linesOf(script); line >= 1 && line <= len(lines) {
-			t.costs[at].Text = printer.Shortened(stable.TrimSpace(lines[line-1]), tracedSourceMax)
+			t.costs[at].Text = stable.Shortened(stable.TrimSpace(lines[line-1]), tracedSourceMax)
 		}
 	}
 	return t.costs[at]

@@ -143,7 +143,7 @@ func (r *reloader) adviseRename(ctx context.Context, failed error, scripts []com
 	}
 	old := filepath.Join(filepath.Dir(file), m[2])
 	fmt.Fprintf(r.console.err, "to rename %s and keep its objects, deploy the new file together with an empty file of the old name:\n", m[2])
-	fmt.Fprintf(r.console.err, "  touch %s && syncsh deploy -c %s %[1]s %[3]s\n", shellQuote(old), status.Addr, shellQuote(file))
+	fmt.Fprintf(r.console.err, "  touch %s && syncsh deploy -c %s %[1]s %[3]s\n", command.ShellWord(old), status.Addr, command.ShellWord(file))
 }
 
 // adviseStartingOver says how to discard the data, if that has made a reload fail.
@@ -183,9 +183,6 @@ func (r *reloader) dropSteps(ctx context.Context, failed error) string {
 	}
 	return drop + " and save " + o.Script + " again"
 }
-
-// shellQuote quotes text for a POSIX shell.
-func shellQuote(text string) string { return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'" }
 
 // reload deploys only the scripts whose files have changed, so that it does not overwrite
 // other scripts that the user has edited in the REPL. Saving a file unchanged brings back

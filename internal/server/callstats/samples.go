@@ -3,12 +3,11 @@ package callstats
 import (
 	"cmp"
 	"slices"
-	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/stable"
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
@@ -44,11 +43,7 @@ func cut(text string) string {
 	if len(text) <= textMax {
 		return text
 	}
-	n := textMax
-	for n > textMax-utf8.UTFMax && !utf8.RuneStart(text[n]) {
-		n--
-	}
-	return strings.Clone(text[:n]) + "..."
+	return stable.Shortened(text, textMax)
 }
 
 func (c *Collector) keepSlow(s sample) {

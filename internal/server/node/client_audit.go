@@ -9,6 +9,7 @@ import (
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/server/replica"
+	"github.com/syncsh/syncsh/internal/stable"
 	"github.com/syncsh/syncsh/internal/wire"
 	"github.com/syncsh/syncsh/raft"
 )
@@ -80,12 +81,7 @@ func (a *audited) Reply(id uint64, result []byte) {
 	a.Replier.Reply(id, result)
 }
 
-func clipAudit(text string) string {
-	if len(text) <= auditTextMax {
-		return text
-	}
-	return strings.ToValidUTF8(text[:auditTextMax], "") + "..."
-}
+func clipAudit(text string) string { return stable.Shortened(text, auditTextMax) }
 
 // auditTarget describes a request's target. It never includes source code, arguments or key
 // material. For a malformed request it returns as much as could be decoded.

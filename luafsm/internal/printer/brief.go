@@ -6,6 +6,7 @@ import (
 	"math"
 	"unicode/utf8"
 
+	"github.com/syncsh/syncsh/internal/stable"
 	"github.com/syncsh/syncsh/luafsm/state"
 	lua "github.com/yuin/gopher-lua"
 )
@@ -69,6 +70,6 @@ func briefStringChange(old, now string) string {
 	if same <= BriefBytesMax-utf8.UTFMax || max(len(old), len(now)) <= BriefBytesMax {
 		return briefString(old) + " -> " + briefString(now)
 	}
-	start := characterStart(old, same-BriefBytesMax/2)
+	start := stable.CharacterStart(old, same-BriefBytesMax/2)
 	return "..." + briefString(old[start:]) + " -> ..." + briefString(now[start:])
 }

@@ -6,9 +6,9 @@ import (
 	"cmp"
 	"slices"
 	"strconv"
-	"unicode/utf8"
 
 	"github.com/syncsh/syncsh/internal/lua/lualib"
+	"github.com/syncsh/syncsh/internal/stable"
 	"github.com/syncsh/syncsh/luafsm/state"
 	lua "github.com/yuin/gopher-lua"
 )
@@ -108,7 +108,7 @@ func (p *valuePrinter) string(s string, room int) {
 		p.write(lualib.PrintableLiteral(s))
 		return
 	}
-	p.write(lualib.PrintableLiteral(s[:characterStart(s, room)]) + "...")
+	p.write(lualib.PrintableLiteral(s[:stable.CharacterStart(s, room)]) + "...")
 	if p.limits.Lengths {
 		p.write(" (" + strconv.Itoa(len(s)) + " bytes)")
 	}
@@ -166,22 +166,4 @@ func (p *valuePrinter) key(k lua.LValue, room int) {
 		p.write("]")
 	}
 	p.write(" = ")
-}
-
-// Shortened cuts a long text between two characters, and marks the cut.
-func Shortened(s string, most int) string {
-	if len(s) <= most {
-		return s
-	}
-	return s[:characterStart(s, most)] + "..."
-}
-
-// characterStart returns the offset of the UTF-8 character that includes s[i], or i if there is none.
-func characterStart(s string, i int) int {
-	for start := i; start >= 0 && start > i-utf8.UTFMax; start-- {
-		if utf8.RuneStart(s[start]) {
-			return start
-		}
-	}
-	return i
 }
