@@ -142,7 +142,7 @@ type UserInfo = command.UserInfo
 //	type TimerList struct {
 //		Pending uint64
 //		Failed  uint64 // failed timers that are retained; Timers may list fewer
-//		Evicted uint64 // failed timers that were dropped to make room for others
+//		Evicted uint64 // failed timers that releases up to 0.16 have deleted for lack of room
 //		Timers  []FailedTimer
 //	}
 type TimerList = command.TimerList
@@ -370,7 +370,7 @@ type Alarm = wire.Alarm
 //		Bytes   int64         // total size of objects and timers
 //		Quota   int64         // the state_bytes setting; 0 if there is no quota
 //		Objects []ObjectUsage // the largest objects, in descending order of size
-//		// FailedTimerBytes is the size of the failed timers, which Bytes does not include.
+//		// FailedTimerBytes is the size of the failed timers, which Bytes includes.
 //		FailedTimerBytes int64
 //		// Packed reports that the small tables are packed, because the state would not fit otherwise.
 //		Packed bool

@@ -50,7 +50,7 @@ groups:
           summary: The data directory of {{ $labels.instance }} was deleted
           description: "Do not restart it before you have a backup. See docs/TROUBLESHOOTING.md, a deleted data directory."
       - alert: SyncshAlarm # every alarm that has no alert of its own
-        expr: syncsh_alarms{alarm!~"diverged|undecided|disk_full|log_missing|leaderless"} > 0
+        expr: syncsh_alarms{alarm!~"diverged|undecided|disk_full|log_missing|leaderless|timer_failed"} > 0
         for: 1m
         labels: {severity: warning}
         annotations:
@@ -152,13 +152,6 @@ groups:
         annotations:
           summary: "Failed timers: {{ $value }}"
           description: "syncsh timers lists them, and retries or discards them."
-      - alert: SyncshTimersEvicted
-        expr: delta((max by (job, namespace, cluster) (syncsh_memory_shed_total{holder="failed_timers"}))[1h:1m]) > 0
-        for: 1m
-        labels: {severity: critical}
-        annotations:
-          summary: Failed timers were evicted, and can't be retried
-          description: "The state is above three quarters of its quota. Retry or discard the rest with syncsh timers, or raise the quota."
       - alert: SyncshMigrationSlow
         expr: max by (job, namespace, cluster) (syncsh_migrations_running) > 0
         for: 1h

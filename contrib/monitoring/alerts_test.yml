@@ -217,7 +217,10 @@ tests:
       - {series: 'syncsh_failed_timers{job="shop",instance="n1"}', values: '2x20'}
       - {series: 'syncsh_failed_timers{job="shop",instance="n2"}', values: '2x20'}
       - {series: 'syncsh_failed_timers{job="games",instance="n3"}', values: '0x20'}
+      - {series: 'syncsh_alarms{job="shop",instance="n1",alarm="timer_failed"}', values: '1x20'}
     alert_rule_test:
+      - alertname: SyncshAlarm
+        eval_time: 2m
       - alertname: SyncshTimersFailed
         eval_time: 2m
         exp_alerts:
@@ -225,22 +228,6 @@ tests:
             exp_annotations:
               summary: "Failed timers: 2"
               description: "syncsh timers lists them, and retries or discards them."
-  - name: an eviction of failed timers fires an alert for an hour, and an earlier one does not
-    interval: 1m
-    input_series:
-      - {series: 'syncsh_memory_shed_total{job="shop",instance="n1",holder="failed_timers"}', values: '0x5 3x90'}
-      - {series: 'syncsh_memory_shed_total{job="games",instance="n2",holder="failed_timers"}', values: '7x95'}
-      - {series: 'syncsh_memory_shed_total{job="games",instance="n2",holder="events"}', values: '0+1x95'}
-    alert_rule_test:
-      - alertname: SyncshTimersEvicted
-        eval_time: 10m
-        exp_alerts:
-          - exp_labels: {severity: critical, job: shop}
-            exp_annotations:
-              summary: Failed timers were evicted, and can't be retried
-              description: "The state is above three quarters of its quota. Retry or discard the rest with syncsh timers, or raise the quota."
-      - alertname: SyncshTimersEvicted
-        eval_time: 80m
   - name: a node without a leader is not ready, which is reported only while others have one
     interval: 15s
     input_series:

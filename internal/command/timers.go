@@ -57,7 +57,7 @@ func AppendListTimersAfter(b []byte, after uint64) []byte {
 type TimerList struct {
 	Pending uint64        `json:"pending"`
 	Failed  uint64        `json:"failed"`  // failed timers that are retained; Timers may list fewer
-	Evicted uint64        `json:"evicted"` // failed timers that were dropped to make room for others
+	Evicted uint64        `json:"evicted"` // failed timers that releases up to 0.16 have deleted for lack of room
 	Timers  []FailedTimer `json:"timers"`
 }
 

@@ -10,7 +10,7 @@ type Usage struct {
 	Bytes   int64         `msgpack:"bytes" json:"bytes"`                     // total size of objects and timers
 	Quota   int64         `msgpack:"quota,omitempty" json:"quota,omitempty"` // the state_bytes setting; 0 if there is no quota
 	Objects []ObjectUsage `msgpack:"objects" json:"objects"`                 // the largest objects, in descending order of size
-	// FailedTimerBytes is the size of the failed timers, which Bytes does not include.
+	// FailedTimerBytes is the size of the failed timers, which Bytes includes.
 	FailedTimerBytes int64 `msgpack:"failed_timer_bytes,omitempty" json:"failed_timer_bytes,omitempty"`
 	// Packed reports that the small tables are packed, because the state would not fit otherwise.
 	Packed bool `msgpack:"packed,omitempty" json:"packed,omitempty"`

@@ -95,8 +95,6 @@ function H.replicated:inc() self.count = self.count + 1 return self.count end
 function H.replicated:ignore() end
 function H.replicated:announce() self.news[1] = ("n"):rep(500000 + index() % 1000) end
 function H.replicated:tell() for i = 1, 10 do emit("t", ("e"):rep(60000)) end end
-function H.replicated:later() after(0, "fail", ("t"):rep(500000)) end
-function H.replicated:fail() error("always") end
 function H.replicated:resize(n) self.width = n end
 function H.query:banner(id) return ("b"):rep(self.width), id end
 function H.query:copy(n)
@@ -157,8 +155,7 @@ var holderLoads = map[string]func(s *memoryStress, bytes int64){
 			c.request(wire.OpPropose, command.AppendSetUser(nil, 0, 0, fmt.Sprint("u", i), key, key, rights))
 		})
 	},
-	"events":        func(s *memoryStress, bytes int64) { s.makeCalls(2, bytes/600_000, "tell") },
-	"failed_timers": func(s *memoryStress, bytes int64) { s.makeCalls(1, bytes/500_000, "later") },
+	"events": func(s *memoryStress, bytes int64) { s.makeCalls(2, bytes/600_000, "tell") },
 	"versions": func(s *memoryStress, bytes int64) {
 		const rows = 40
 		var readers []nativeConn

@@ -57,28 +57,29 @@ func runTimerPhase(t *testing.T, run func(*timerStress)) {
 	s.expect("a restart", 0, 0)
 }
 
-// withFailedTimers uses as many failed timers as fit, which at one point wait for their method.
+// withFailedTimers uses as many failed timers as fit, which at one point wait for their method. For a load, they must fit twice.
 func (s *timerStress) withFailedTimers() {
-	s.must(s.plan(0, 66))
-	full := s.settle()
-	if full.Evicted == 0 {
-		s.t.Fatalf("more than %d failed timers would fit", full.Failed)
-	}
-	failed := full.Failed
+	const loadedThousands = 40
+	s.must(s.plan(0, loadedThousands))
+	s.settle()
 	backup := s.backup("failed.snap")
 	s.resetClock(backup)
 	s.undo()
 	for range 2 { // the second load also replaces that many
 		s.syncsh("load", backup, "orders", "--replace")
-		s.expect("a load", 0, failed)
+		s.expect("a load", 0, loadedThousands*1000)
 	}
 
+	if err := s.plan(0, 1000); client.CodeOf(err) != client.CodeBudget {
+		s.t.Fatalf("got %v, want a full quota", err)
+	}
+	failed := s.settle().Failed
 	s.deploy(ordersWithoutExpire)
 	s.resolveAtOnce(command.RetryTimers)
 	s.settle()
 	s.expect("a retry in one command", 0, failed)
 	s.deploy(ordersWithExpire)
-	failed = s.settle().Failed
+	s.settle()
 	s.syncsh("timers", "retry", "all")
 	s.settle()
 	s.expect("a deploy and a retry in pages", 0, failed)

@@ -1,7 +1,7 @@
 # Sourced by make.sh: what machine version 8 added.
 . "$here/machine7/features.sh"
 
-# More than 1,000 failed timers are kept, retried in pages, and evicted at a lower quota.
+# More than 1,000 failed timers are kept, retried in pages, and, up to version 14, evicted at a lower quota.
 printf '%b\n' 'local Bell = object("bell", {strict = true})' \
 	'---@param\xc2\xa0n\xc2\xa0integer' \
 	'function Bell.replicated:arm(n) for _ = 1, n do after(0, "ring") end end' \
