@@ -68,7 +68,7 @@ func (c completer) schemas() (names []string) {
 	for _, o := range c.objects {
 		names = append(names, o.Name)
 		if o.Prototype != "" {
-			names = append(names, familyOf(o))
+			names = append(names, FamilyOf(o))
 		}
 	}
 	return names
@@ -80,7 +80,7 @@ func (c completer) members(schema string) (names []string) {
 		return []string{schema}
 	}
 	for _, o := range c.objects {
-		if familyOf(o) == schema && len(names) < sampledMax {
+		if FamilyOf(o) == schema && len(names) < sampledMax {
 			names = append(names, o.Name)
 		}
 	}
@@ -117,7 +117,7 @@ func (c completer) columns(qualifier string) (names []string) {
 			}
 			if page, err := sample(c.source, tableName{object, table.name}); err == nil {
 				names = append(names, columnsIn(page)...)
-				names = append(names, valueColumn, objectColumn)
+				names = append(names, ValueColumn, ObjectColumn)
 			}
 		}
 	}

@@ -17,7 +17,7 @@ import (
 // suggestedMax limits the tables that an error suggests.
 const suggestedMax = 3
 
-// A tableName is a table as a query names it. The schema is an object, or allInstances and a prototype.
+// A tableName is a table as a query names it. The schema is an object, or AllInstances and a prototype.
 type tableName struct{ schema, name string }
 
 func (n tableName) String() string { return spelled(n.schema) + "." + spelled(n.name) }
@@ -71,7 +71,7 @@ func (d *database) locate(object string, t *table) (command.Path, command.TableP
 
 // noTableError returns the error for a table that none of its schema's objects has.
 func (d *database) noTableError(missing tableName) error {
-	names, _, _ := d.Source.Tables(strings.TrimPrefix(missing.schema, allInstances)) // they only serve as a hint
+	names, _, _ := d.Source.Tables(strings.TrimPrefix(missing.schema, AllInstances)) // they only serve as a hint
 	if hint := api.Suggest(missing.name, names); hint != "" {
 		return fmt.Errorf("no such table: %s%s", missing, hint)
 	}
