@@ -147,7 +147,7 @@ func TestCancelledConsumerGivesJobBack(t *testing.T) {
 		})
 		var job *client.Job
 		check(client.Scan(call(t, c, "queue", "reserve"), &job))
-		if !errors.Is(err, context.Canceled) || job == nil || job.Tries != 1 || (!legacyQueue && job.Receipt != 3) {
+		if !errors.Is(err, context.Canceled) || job == nil || job.Tries != 1 || (!legacyQueue && job.Receipt != 1e13+3) {
 			t.Errorf("got %v, then the job %+v", err, job)
 		}
 	})

@@ -419,6 +419,8 @@ func formatLuaValue(d *codec.Decoder) string {
 			return "math.huge"
 		case math.IsInf(f, -1):
 			return "-math.huge"
+		case f == math.Trunc(f) && math.Abs(f) <= 1<<53:
+			return strconv.FormatFloat(f, 'f', -1, 64)
 		}
 		return strconv.FormatFloat(f, 'g', -1, 64)
 	case codec.KindArray:

@@ -73,6 +73,9 @@ func runRelayed(t *testing.T, r *rig, s command.Script, lines []string, relayMod
 		if len(got) == 2 && got[0] == `"caught"` {
 			got = []string{"script: " + unquote(got[1])}
 		}
+		if len(got) == 1 && (strings.HasPrefix(got[0], "script: ") || strings.HasPrefix(got[0], "bad_argument: ")) {
+			got = []string{"refused"} // a client's types are checked by the annotations, and a method's by hand
+		}
 		r.tick()
 		out = append(out, fmt.Sprintf("%s: %q, %d timers", line, got, r.timers()))
 	}

@@ -93,7 +93,8 @@ func TestBulkCallsFitTheirBudget(t *testing.T) {
 
 // An earlier script revives a dead letter together with its time, which a worker must not see later.
 func TestRollbackLiftsAPauseAndKeepsErrors(t *testing.T) {
-	r := libraryRig(t, "queue", `queue:configure({tries = 1}) queue:put(1) queue:put(2) queue:reserve(1) queue:pause()`, "nil")
+	r := queueOfLastRelease(t, "queue")
+	r.mustExec(`queue:configure({tries = 1}) queue:put(1) queue:put(2) queue:reserve(1) queue:pause()`)
 	r.runFor(2000)
 	r.mustDeploy("queue.lua", scriptBeforeKeys(t, "queue.lua"))
 	r.expect("the earlier script's get and revive", r.mustExec(`return queue:get(), queue:revive(2)`), "2 4")
@@ -110,7 +111,7 @@ func TestErrorTextIsShortAndValid(t *testing.T) {
 		`"\237\160\128 \244\144\128\128"`: "? ?", // a surrogate, and beyond Unicode
 		`("€"):rep(9000)`:                 strings.Repeat("€", 166) + "?",
 	} {
-		r.mustExec("queue:explain(2, " + text + ")")
+		r.mustExec("queue:explain(next(queue.taken), " + text + ")")
 		r.expect(text, r.read(), want)
 	}
 }

@@ -9,6 +9,9 @@ import (
 
 // remove drops a job, but not its successor.
 func (m *jobsModel) remove(j *modelJob) {
+	if j.backsOff {
+		m.reached["a job is removed during its backoff"] = true
+	}
 	m.drop(j)
 	if j.state != "dead" && !j.follows {
 		m.ended(j)

@@ -14,6 +14,9 @@ import (
 // The limits of the queue in TestJobsModel.
 const modelCapacity, modelTries, modelDead = 6, 3, 2
 
+// firstReceipt is that of a new queue's first reservation.
+const firstReceipt int64 = 1e13 + 2
+
 var (
 	modelKeys   = []string{"a", "b", "c"}
 	modelStates = []string{"ready", "reserved", "delayed", "dead"}
@@ -24,9 +27,10 @@ type modelJob struct {
 	id, value, tries, priority int
 	key                        string // "" for none
 	state                      string // ready, reserved, delayed or dead
-	place                      int    // its turn if it is ready, and its receipt if it is reserved
+	place                      int64  // its turn if it is ready, its receipt if it is running, and above any receipt if it backs off
 	due                        int64  // the end of its reservation or delay
 	follows                    bool   // it is delayed until the other job of its key has ended
+	backsOff                   bool   // it is reserved by nobody, until its retry
 	failure                    modelFailure
 }
 
@@ -38,11 +42,13 @@ type modelFailure struct {
 
 // jobsModel implements the reference's rules for queue and pqueue with one unordered list.
 type jobsModel struct {
-	jobs                []*modelJob
-	now                 int64
-	lastID, lastReceipt int
-	paused              bool
-	reached             map[string]bool // the rare situations that the calls have come across
+	jobs        []*modelJob
+	now         int64
+	backoff     int // seconds
+	lastID      int
+	lastReceipt int64
+	paused      bool
+	reached     map[string]bool // the rare situations that the calls have come across
 }
 
 // in returns the jobs in a state, in the order in which the queue lists them. Delayed jobs are
@@ -52,13 +58,24 @@ func (m *jobsModel) in(state string) []*modelJob {
 	slices.SortFunc(jobs, func(a, b *modelJob) int {
 		switch state {
 		case "ready":
-			return cmp.Or(a.priority-b.priority, a.place-b.place)
+			return cmp.Or(a.priority-b.priority, cmp.Compare(a.place, b.place))
 		case "reserved":
-			return a.place - b.place
+			return cmp.Compare(a.place, b.place)
 		}
 		return a.id - b.id
 	})
 	return jobs
+}
+
+// running returns the reserved jobs that have a receipt.
+func (m *jobsModel) running() []*modelJob {
+	return slices.DeleteFunc(m.in("reserved"), func(j *modelJob) bool { return j.backsOff })
+}
+
+// timers returns how many the queue may have: one for each running job, one for all retries, and one for all delays.
+func (m *jobsModel) timers() int {
+	running := len(m.running())
+	return running + min(len(m.in("reserved"))-running, 1) + min(len(m.in("delayed")), 1)
 }
 
 func (m *jobsModel) withKey(key string, follows bool) *modelJob {
@@ -86,7 +103,7 @@ func (m *jobsModel) wait(j *modelJob) {
 	j.state = "delayed"
 	if !j.follows && j.due <= m.now {
 		j.state = "ready"
-		j.place = m.newID()
+		j.place = int64(m.newID())
 	}
 }
 
@@ -103,7 +120,7 @@ func (m *jobsModel) ended(j *modelJob) {
 func (m *jobsModel) retry(j *modelJob) {
 	if j.tries < modelTries {
 		j.state = "ready"
-		j.place = j.id
+		j.place = int64(j.id)
 		return
 	}
 	m.bury(j)
@@ -136,6 +153,10 @@ func (m *jobsModel) runUntil(end int64) {
 		j := slices.MinFunc(timed, func(a, b *modelJob) int { return cmp.Compare(a.due, b.due) })
 		m.now = j.due
 		if j.state == "reserved" {
+			if j.backsOff {
+				m.reached["a backoff ends"] = true
+				j.backsOff = false
+			}
 			m.retry(j)
 			if j.state == "dead" && j.failure.text == "" {
 				m.reached["a last try expires"] = true
@@ -169,7 +190,7 @@ func (m *jobsModel) add(j *modelJob, replace bool) any {
 	j.state = "delayed"
 	if !j.follows && j.due <= m.now {
 		j.state = "ready"
-		j.place = j.id
+		j.place = int64(j.id)
 	}
 	m.jobs = append(m.jobs, j)
 	return j.id
@@ -223,11 +244,14 @@ func (m *jobsModel) get() any {
 }
 
 func (m *jobsModel) fail(j *modelJob, delay int) {
+	delay = max(delay, m.backoff<<(j.tries-1))
 	switch {
 	case delay == 0 || j.tries >= modelTries:
 		m.retry(j)
 	case j.key == "":
-		m.handOut(j, delay)
+		j.backsOff = true
+		j.due = m.now + 1000*int64(delay)
+		j.place = 2*firstReceipt + j.due
 	default:
 		j.due = m.now + 1000*int64(delay)
 		m.wait(j)
@@ -246,7 +270,7 @@ func (m *jobsModel) revive(j *modelJob) any {
 	j.tries = 0
 	j.failure = modelFailure{}
 	j.state = "ready"
-	j.place = j.id
+	j.place = int64(j.id)
 	return j.id
 }
 
@@ -255,7 +279,7 @@ func (m *jobsModel) revive(j *modelJob) any {
 func (m *jobsModel) randomCall(random *rand.Rand, priorities bool) (call string, want any) {
 	key := modelKeys[random.IntN(len(modelKeys))]
 	seconds := []int{1, 2, 5, 90}[random.IntN(4)] // a successor is checked after a minute
-	reserved, dead := m.in("reserved"), m.in("dead")
+	running, dead := m.running(), m.in("dead")
 	switch choice := random.IntN(26); {
 	case choice < 6:
 		return m.randomAdd(random, key, seconds, priorities)
@@ -268,10 +292,12 @@ func (m *jobsModel) randomCall(random *rand.Rand, priorities bool) (call string,
 		return "q:get()", m.get()
 	case choice == 9 && len(dead) > 0:
 		return fmt.Sprintf("q:revive(%d)", dead[0].id), m.revive(dead[0])
+	case choice == 10 && len(running) > 0:
+		return fmt.Sprintf("(pcall(q.ack, q, %d))", running[0].id), false
 	case choice >= 23:
 		return m.randomOperatorCall(random)
-	case choice >= 15 && len(reserved) > 0:
-		return m.randomOutcome(random, reserved[random.IntN(len(reserved))], seconds), true
+	case choice >= 15 && len(running) > 0:
+		return m.randomOutcome(random, running[random.IntN(len(running))], seconds), true
 	}
 	return fmt.Sprintf("(q:reserve(%d) or {}).id", seconds), m.reserve(seconds)
 }
@@ -313,7 +339,7 @@ func (m *jobsModel) randomOutcome(random *rand.Rand, j *modelJob, seconds int) (
 	case 1:
 		j.tries--
 		j.state = "ready"
-		j.place = j.id
+		j.place = int64(j.id)
 		return fmt.Sprintf("q:release(%d)", receipt)
 	case 2:
 		m.bury(j)
@@ -394,8 +420,8 @@ func (m *jobsModel) describe() string {
 	return fmt.Sprint(strings.Join(out, "\n"), " ", m.paused, m.full(), len(m.in("delayed")), len(m.in("ready")), len(m.in("reserved")), len(m.in("dead")))
 }
 
-// Random calls with keys, delays, retries, errors, pauses and removals give the model's results. After each, the queue's
-// methods show the model's jobs, and the delayed ones share a timer.
+// Random calls with keys, delays, backoff, errors, pauses and removals give the model's results. After each, the queue's
+// methods show the model's jobs, and those that wait share their timers.
 func TestJobsModel(t *testing.T) {
 	effort.Long(t)
 	reached := map[string]bool{}
@@ -408,6 +434,7 @@ func TestJobsModel(t *testing.T) {
 		"a retry is replaced", "a successor is cancelled", "a dead letter's key is in use",
 		"a last try expires", "a snoozed job has a successor", "a successor is removed",
 		"a delayed job is purged with its successor", "revive_all returns a cursor",
+		"a backoff ends", "a job is removed during its backoff",
 	} {
 		if !reached[situation] && !t.Failed() {
 			t.Errorf("no seed has reached the situation that %s", situation)
@@ -416,12 +443,13 @@ func TestJobsModel(t *testing.T) {
 }
 
 func compareWithJobsModel(t *testing.T, object string, seed uint64, reached map[string]bool) {
-	configure := fmt.Sprintf("%s:configure({capacity = %d, tries = %d, dead = %d})", object, modelCapacity, modelTries, modelDead)
+	backoff := []int{1, 0, 3}[seed%3]
+	configure := fmt.Sprintf("%s:configure({capacity = %d, tries = %d, dead = %d, backoff = %d})", object, modelCapacity, modelTries, modelDead, backoff)
 	r := libraryRig(t, object, configure, fmt.Sprintf("(function(q) %s end)(%s)", describeQueue, object))
 	// A delay that carries now() over a power of two may be rounded up by a millisecond, which the model
 	// doesn't do. So the calls begin at 1,024 s, and end long before 2,048.
 	r.runFor(1_024_000 - r.clock)
-	m := &jobsModel{now: r.clock, lastID: 1, lastReceipt: 1, reached: reached}
+	m := &jobsModel{now: r.clock, backoff: backoff, lastID: 1, lastReceipt: firstReceipt - 1, reached: reached}
 	random := rand.New(rand.NewPCG(seed, 0))
 	var calls []string
 	// Each call has its own millisecond within the second, so no two deadlines are equal.
@@ -432,7 +460,7 @@ func compareWithJobsModel(t *testing.T, object string, seed uint64, reached map[
 		calls = append(calls, fmt.Sprintf("%d: %s", r.clock, call))
 		r.expect("the result", r.exec(fmt.Sprintf("local q = %s return %s", object, call)), strings.Trim(fmt.Sprint(want), "<>"))
 		r.expect("the jobs", r.read(), m.describe())
-		r.expect("the timers", fmt.Sprint(r.timers()), fmt.Sprint(len(m.in("reserved"))+min(len(m.in("delayed")), 1)))
+		r.expect("the timers", fmt.Sprint(r.timers()), fmt.Sprint(m.timers()))
 		if t.Failed() {
 			t.Fatalf("the last calls:\n%s", strings.Join(calls[max(0, len(calls)-20):], "\n"))
 		}
@@ -445,6 +473,6 @@ func compareWithJobsModel(t *testing.T, object string, seed uint64, reached map[
 		r.runFor(100_000)
 		r.mustExec(fmt.Sprintf("while %s:get() do end", object))
 	}
-	sizes := fmt.Sprintf("local q = %s return q.count, table.size(q.heads), table.size(q.followers), table.size(q.later)", object)
-	r.expect("what is left of the jobs and their keys", r.exec(sizes), "0 0 0 0")
+	sizes := fmt.Sprintf("local q = %s return q.count, table.size(q.heads), table.size(q.followers), table.size(q.later), table.size(q.retries)", object)
+	r.expect("what is left of the jobs and their keys", r.exec(sizes), "0 0 0 0 0")
 }

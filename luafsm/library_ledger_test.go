@@ -3,6 +3,7 @@ package luafsm
 import (
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"testing"
 	"time"
 
@@ -48,6 +49,7 @@ func TestBytesOfAPayment(t *testing.T) {
 	released := measure(ledgerBeforeStatements(t), false)
 	plain := measure(script(t, "ledger.lua"), false)
 	linked := measure(script(t, "ledger.lua"), true)
+	t.Logf("a payment takes %d bytes, and %d with statements", plain/5000, linked/5000)
 	if plain != released || 4*linked > 5*released {
 		t.Errorf("the payments take %d bytes, and %d with statements; they took %d", plain, linked, released)
 	}
@@ -61,6 +63,9 @@ func TestLedgerResultsOfTheLastRelease(t *testing.T) {
 	rigs[1].mustDeploy("ledger.lua", script(t, "ledger.lua"))
 	rigs[2].mustDeploy("ledger.lua", script(t, "ledger.lua"))
 	rigs[2].mustExec("ledger:configure({statements = true})")
+	for _, r := range rigs {
+		r.mustExec("ledger:configure({key_ttl = 86400})")
+	}
 	rng := rand.New(rand.NewPCG(1, 1))
 	for range 1500 {
 		a, b := rng.IntN(3), rng.IntN(3)
@@ -77,7 +82,8 @@ func TestLedgerResultsOfTheLastRelease(t *testing.T) {
 		for _, r := range rigs {
 			r.clock += 200
 			r.tick()
-			results = append(results, r.exec(source))
+			result, _, _ := strings.Cut(r.exec(source), "; ") // without the advice
+			results = append(results, result)
 		}
 		if results[1] != results[0] || results[2] != results[0] {
 			t.Fatalf("%s gives %q in 0.15, now, and with statements", source, results)

@@ -100,13 +100,13 @@ func TestLibraryAtItsLimits(t *testing.T) {
 }
 
 // The built-in ledger object uses a key to recognize a repeated payment. It must remember each key
-// for a day, however many other keys are used in that time.
+// for key_ttl, however many other keys are used in that time.
 func TestLedgerKeepsKeysByAge(t *testing.T) {
 	effort.Integration(t) // 100,000 calls
 	const most = 100_000
 	r := newRig(t)
 	r.mustDeploy("ledger.lua", script(t, "ledger.lua"))
-	r.call("ledger", "open", "a")
+	r.mustExec(`ledger:configure({key_ttl = 86400}) ledger:open("a")`)
 	known := func(key string) string {
 		return show(r.query(command.AppendQuery(nil, "ledger", "known", args(key))))
 	}

@@ -206,8 +206,9 @@ type queueModel struct {
 	r           *rig
 	priorities  bool
 	ready, dead []job
-	taken       map[int]job
-	id, receipt int
+	taken       map[int64]job // by receipt; a job that waits for its retry has its negative id
+	id          int
+	receipt     int64
 }
 
 func (q *queueModel) enqueue(j job) {
@@ -230,7 +231,7 @@ func (q *queueModel) requeue(j job) {
 // expire requeues the jobs whose deadline has passed, in deadline order, as the timers do.
 func (q *queueModel) expire() {
 	for {
-		earliest := 0
+		var earliest int64
 		for receipt, j := range q.taken {
 			if j.due <= q.r.clock && (earliest == 0 || cmp.Or(cmp.Compare(j.due, q.taken[earliest].due), cmp.Compare(receipt, earliest)) < 0) {
 				earliest = receipt
@@ -264,7 +265,7 @@ func (q *queueModel) reserve(seconds int) modelCall {
 
 func (q *queueModel) next() modelCall {
 	q.expire()
-	seconds, receipt := 1+q.rng.Intn(5), 2+q.rng.Intn(q.receipt)
+	seconds, receipt := 1+q.rng.Intn(5), firstReceipt+q.rng.Int63n(q.receipt-firstReceipt+2)
 	j, valid := q.taken[receipt]
 	switch op := q.rng.Intn(12); op {
 	case 0, 1, 2:
@@ -273,26 +274,25 @@ func (q *queueModel) next() modelCall {
 		return q.reserve(seconds)
 	case 5:
 		delete(q.taken, receipt)
-		return modelCall{false, "ack", []any{receipt}, fmt.Sprint(valid)}
+		return modelCall{false, "ack", []any{float64(receipt)}, fmt.Sprint(valid)}
 	case 6, 7:
 		delay := q.rng.Intn(2) * seconds
 		if valid {
 			delete(q.taken, receipt)
 			if delay > 0 && j.tries < 3 {
-				q.receipt++
 				j.due = q.r.clock + int64(delay)*1000
-				q.taken[q.receipt] = j
+				q.taken[-int64(j.id)] = j
 			} else {
 				q.requeue(j)
 			}
 		}
-		return modelCall{false, "fail", []any{receipt, delay}, fmt.Sprint(valid)}
+		return modelCall{false, "fail", []any{float64(receipt), delay}, fmt.Sprint(valid)}
 	case 8:
 		if valid {
 			j.due = q.r.clock + int64(seconds)*1000
 			q.taken[receipt] = j
 		}
-		return modelCall{false, "extend", []any{receipt, seconds}, fmt.Sprint(valid)}
+		return modelCall{false, "extend", []any{float64(receipt), seconds}, fmt.Sprint(valid)}
 	case 9:
 		if len(q.ready) == 0 {
 			return modelCall{false, "get", []any{"none"}, "none"}
@@ -337,12 +337,12 @@ func (q *queueModel) revive() modelCall {
 
 func testQueueModel(t *testing.T, object string) {
 	compareWithModel(t, object, func(rng *rand.Rand, r *rig) func() modelCall {
-		q := &queueModel{rng: rng, r: r, priorities: object == "pqueue", taken: map[int]job{}, id: 1, receipt: 1}
-		options := codec.AppendMapLen(nil, 3)
+		q := &queueModel{rng: rng, r: r, priorities: object == "pqueue", taken: map[int64]job{}, id: 1, receipt: firstReceipt - 1}
+		options := codec.AppendMapLen(nil, 4)
 		for _, o := range []struct {
 			name string
 			n    int64
-		}{{"capacity", 8}, {"dead", 2}, {"tries", 3}} {
+		}{{"backoff", 0}, {"capacity", 8}, {"dead", 2}, {"tries", 3}} {
 			options = codec.AppendInt(codec.AppendString(options, o.name), o.n)
 		}
 		r.call(object, "configure", options)

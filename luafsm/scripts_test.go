@@ -115,7 +115,7 @@ func TestKV(t *testing.T) {
 		{0, false, "pop", []any{"a"}, "9"},
 		{0, false, "pop", []any{"a"}, "nil"},
 		{0, true, "len", nil, "1"},
-		{0, false, "set", []any{nil, 1}, "script: kv:set(key): key must be a string, number or boolean, not nil"},
+		{0, false, "set", []any{nil, 1}, "bad_argument: kv:set: key: expected string|number|boolean, got nil"},
 	})
 	if got := show(r.query(command.AppendGet(nil, "kv", args("data")))); got != "{b=x}" {
 		t.Error(got)
@@ -138,7 +138,7 @@ func TestLock(t *testing.T) {
 		{0, false, "try_acquire", []any{"l", "bob", 1}, "8"},
 		{0, false, "release", []any{"l", "bob"}, "true"},
 		{0, false, "release", []any{"l", "bob"}, "false"},
-		{0, false, "try_acquire", []any{1, "bob", 1}, "script: lock:try_acquire(name, ...): name must be a string of 1 to 256 bytes"},
+		{0, false, "try_acquire", []any{1, "bob", 1}, "bad_argument: lock:try_acquire: name: expected string, got number"},
 		{0, false, "try_acquire", []any{"l", "bob", -1}, "script: lock:try_acquire(name, owner, ttl): ttl must be a number of seconds, above 0 and at most 86400"},
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/quota"
 	"github.com/syncsh/syncsh/internal/test/effort"
@@ -26,7 +27,7 @@ function H.replicated:replace() self.rows = {} after(1, "sweep", 1) end`)
 }
 
 // reserve reserves a job, and returns its receipt.
-func (r *rig) reserve(queue, key string) (receipt int) {
+func (r *rig) reserve(queue, key string) (receipt float64) {
 	r.t.Helper()
 	if res := r.call(queue, "reserve_once", key, 0.5); res.Code != command.CodeOK {
 		r.t.Fatalf("reserving %s: %s", key, show(res))
@@ -73,7 +74,7 @@ func TestQueuesDrainWithoutRoom(t *testing.T) {
 					r.expect("fail", show(r.call(queue, "fail", r.reserve(queue, "failed"), 0.5)), "true")
 					r.reserve(queue, "expires")
 					r.fireAll()
-					for _, receipt := range []int{r.reserve(queue, "first"), r.reserve(queue, "second")} {
+					for _, receipt := range []float64{r.reserve(queue, "first"), r.reserve(queue, "second")} {
 						r.expect("extend", show(r.call(queue, "extend", receipt)), "true")
 						r.expect("ack", show(r.call(queue, "ack", receipt)), "true")
 					}
@@ -114,6 +115,7 @@ func TestOverdraftIsBoundedAndOnlyForReservations(t *testing.T) {
 func TestReturningJobNeedsNoRoomToWakeWorkers(t *testing.T) {
 	for _, method := range []string{"release", "fail", "expire"} {
 		r := newQueueRig(t, 6, "queue", 1) // this version has no overdraft
+		r.call("queue", "configure", codec.AppendInt(codec.AppendString(codec.AppendMapLen(nil, 1), "backoff"), 0))
 		r.call("queue", "reserve", 0.5)
 		for _, key := range []string{"a", "b", "c"} {
 			r.call("queue", "reserve_or_wait", key)
@@ -122,7 +124,7 @@ func TestReturningJobNeedsNoRoomToWakeWorkers(t *testing.T) {
 		if method == "expire" {
 			r.fireAll()
 		} else {
-			r.expect(method, show(r.call("queue", method, 2)), "true")
+			r.expect(method, show(r.call("queue", method, float64(firstReceipt))), "true")
 		}
 		r.expect(method+": ready jobs", show(r.query(command.AppendGet(nil, "queue", args("ready_count")))), "1")
 	}

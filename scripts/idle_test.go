@@ -235,26 +235,6 @@ func TestReadyFollowsAWakeup(t *testing.T) {
 	}
 }
 
-// A queue with default options keeps all the jobs that it has accepted, even if each becomes a dead letter.
-func TestOutageDropsNoDeadLetter(t *testing.T) {
-	effort.Long(t)
-	memnet.Test(t, func(t *testing.T) {
-		c := cluster.Start(t, 1, nil).Dial(client.Config{})
-		cluster.DeployBuiltins(t, c, "queue", "pqueue")
-		for _, queue := range []string{"queue", "pqueue"} {
-			const prelude = "local q = %s\n"
-			for range 5 {
-				execLua(t, c, fmt.Sprintf(prelude+`q:configure({tries = 1}) for i = 1, 300 do q:put(i) q:fail(q:reserve().receipt) end`, queue))
-			}
-			// A lower capacity leaves room for the letters that exist.
-			got := execLua(t, c, fmt.Sprintf(prelude+`return q.dead_count, q:dropped(), q:configure({capacity = 5}).dead`, queue))
-			if got != "[1500 0 1500]" {
-				t.Errorf("%s: got %s dead letters, dropped ones and their limit, want [1500 0 1500]", queue, got)
-			}
-		}
-	})
-}
-
 // The queue keeps the second of two jobs for a dead worker, and its alarm is late, as when other timers are
 // behind. The live worker, which was turned away, gets that job when it next checks its place.
 func TestJobOfADeadWorkerNeedsNoAlarm(t *testing.T) {

@@ -238,6 +238,7 @@ func TestDeniedExplainIsSkippedForAMinute(t *testing.T) {
 		memnet.Run(t, kind, func(t *testing.T) {
 			nodes, admin := startQueueWithKey(t)
 			c := dialAs(t, nodes, admin, make(reports, 100), narrowLogin)
+			execLua(t, admin, `queue:configure({tries = 5})`)
 			described := make(reports, 100)
 			if kind == "run" {
 				go runLua(t.Context(), c, `local problem = setmetatable({}, {__tostring = function() print("described") return "why" end})

@@ -197,9 +197,12 @@ func TestJobReturnsToWaitingWorkersAtAFullQuota(t *testing.T) {
 	}
 }
 
-// queueBeforeTurns returns the queue of release 0.10, which lists its workers in no order.
-func queueBeforeTurns(t *testing.T) client.Script {
-	snapshot, err := persist.OpenSnapshotFile("../internal/test/release/testdata/032a9d09/backup.snap", nil)
+// The commits of release 0.10, whose queue lists its workers in no order, and of 0.16, the last that could be rolled back to it.
+const beforeTurns, lastWithRollbacks = "032a9d09", "0676f8ce"
+
+// releasedQueue returns the queue of the release with the given commit.
+func releasedQueue(t *testing.T, commit string) client.Script {
+	snapshot, err := persist.OpenSnapshotFile("../internal/test/release/testdata/"+commit+"/backup.snap", nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -212,10 +215,10 @@ func queueBeforeTurns(t *testing.T) client.Script {
 	return deployed[slices.IndexFunc(deployed, func(s client.Script) bool { return s.Name == "queue.lua" })]
 }
 
-// The queue is replaced with that of 0.10 and back, while workers wait and one has a job.
+// The queues of 0.10 and 0.16 take turns, and the current one follows, while workers wait and one has a job.
 func TestRedeployWhileWorkersWait(t *testing.T) {
 	effort.Long(t)
-	earlier := queueBeforeTurns(t)
+	earlier, later := releasedQueue(t, beforeTurns), releasedQueue(t, lastWithRollbacks)
 	current, _ := scripts.Get("queue.lua")
 	memnet.Test(t, func(t *testing.T) {
 		nodes := cluster.Start(t, 1, nil)
@@ -224,7 +227,7 @@ func TestRedeployWhileWorkersWait(t *testing.T) {
 		execLua(t, c, `queue:configure({tries = 1}) queue:put("poison") queue:fail(queue:reserve().receipt)
 queue:put("held") queue:reserve_once("holder", 3600)`)
 		names, begun := startTeam(t, nodes)
-		for i, script := range []client.Script{current, earlier, current, earlier, current} {
+		for i, script := range []client.Script{later, earlier, later, earlier, current} {
 			cluster.Deploy(t, c, script.Name, script.Source)
 			for range 2 * len(names) {
 				execLua(t, c, `queue:put(0)`)
@@ -253,15 +256,16 @@ func randomQueueCalls(random *rand.Rand) string {
 	return calls.String()
 }
 
-// Whatever the two scripts have done to the list, each job then wakes one listed worker, and those
+// Whatever the earlier scripts have done to the list, each job then wakes one listed worker, and those
 // that keep coming back don't pass over the others.
 func TestListSurvivesRandomRedeploys(t *testing.T) {
 	effort.Long(t)
-	earlier := queueBeforeTurns(t)
+	earlier, later := releasedQueue(t, beforeTurns), releasedQueue(t, lastWithRollbacks)
 	current, _ := scripts.Get("queue.lua")
 	memnet.Test(t, func(t *testing.T) {
-		_, c := startQueue(t)
+		c := cluster.Start(t, 1, nil).Dial(client.Config{})
 		for seed := range uint64(8) {
+			cluster.Deploy(t, c, later.Name, later.Source)
 			random := rand.New(rand.NewPCG(seed, 0))
 			for _, script := range []client.Script{earlier, current} {
 				execLua(t, c, randomQueueCalls(random))
@@ -282,6 +286,9 @@ end
 return (next(unserved)) or "none"`)
 			if got != "[none]" {
 				t.Errorf("seed %d: the worker %s was passed over", seed, got)
+			}
+			if err := c.Drop(t.Context(), "queue"); err != nil {
+				t.Fatal(err)
 			}
 		}
 	})

@@ -99,7 +99,7 @@ func TestWorkersWaitForRoom(t *testing.T) {
 func TestWorkersEndAtAMethodsOwnBudget(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		c := cluster.Start(t, 1, nil).Dial(client.Config{})
-		cluster.Deploy(t, c, "queue.lua", `local Q = object "queue" function Q.replicated:reserve_once() while true do end end`)
+		cluster.Deploy(t, c, "queue.lua", `local Q = object "queue" function Q.replicated:reserve_once(key, seconds) while true do end end`)
 		if ended := worker(goWorker).start(t, c); len(ended) == 0 || client.CodeOf(<-ended) != client.CodeBudget {
 			t.Error("Consume has not ended with the method's error")
 		}

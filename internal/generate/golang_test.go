@@ -94,6 +94,7 @@ func TestGoWrappers(t *testing.T) {
 		"IdleTimeout *time.Duration `syncsh:\"idle_timeout,seconds\"`",
 		`syncsh:"children"`, `syncsh:"tags,omitempty"`,
 		"func (o Ledger) Reverse(ctx context.Context, key string) (reversed bool, err error)",
+		"func (o Ledger) Refund(ctx context.Context, paid string, amount int64, key string) ",
 		"func (o Ledger) Statement(", "func (o Ledger) ConfigureWithStatements(", "func (o Ratelimiter) Reset(",
 		"func (o Lock) Hold(", "func (o Pqueue) Consume(",
 	} {

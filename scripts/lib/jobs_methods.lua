@@ -4,16 +4,19 @@
 ---@param jobs table from lib.jobs
 return function(Queue, jobs)
   function Queue:init()
-    self.options = {capacity = 10000, tries = 5, dead = 10000}
-    self.dead_is_default = true                -- so it follows the capacity
+    self.options = jobs.default_options()
     self.ready = {}                            -- place -> job that waits, the next one first
     self.ready_count = 0
     self.taken = {}                            -- receipt -> job that is handed out, with due and timer
-    self.count = 0                             -- of the ready, taken and delayed jobs
+    self.count = 0                             -- of the ready, reserved and delayed jobs
     self.dead = {}                             -- id -> job
     self.dead_count = 0
     self.last_id = 1                           -- the first id is 2: a table's key 1 starts its sequence
     self.last_receipt = 1
+  end
+
+  function Queue:migrate()
+    jobs.lift_defaults(self)
   end
 
   --- Changes limits, such as {capacity = 100}, and returns all of them. A lower capacity
@@ -58,7 +61,7 @@ return function(Queue, jobs)
     return (jobs.resume(self))
   end
 
-  --- Makes the next delayed jobs ready, if they are due. Called by a timer.
+  --- Makes the next delayed jobs and retries ready, if they are due. Called by a timer.
   ---@return nil
   function Queue.replicated:promote()
     jobs.promote(self)
@@ -85,8 +88,7 @@ return function(Queue, jobs)
     return (jobs.release(self, receipt))
   end
 
-  --- Acknowledges and removes a job. Pass the job's `receipt`, never its `id`: that number may be
-  --- the receipt of another job.
+  --- Acknowledges and removes a job.
   ---@param receipt integer
   ---@return boolean valid
   function Queue.replicated:ack(receipt)
@@ -182,7 +184,7 @@ return function(Queue, jobs)
     return self.ready_count, jobs.reserved_count(self), self.dead_count
   end
 
-  --- Returns how many dead letters were dropped because of the limit `dead`.
+  --- Returns how many dead letters were dropped because of a configured limit `dead`.
   ---@return integer count
   function Queue.query:dropped()
     return self.dropped_count or 0
@@ -207,7 +209,7 @@ return function(Queue, jobs)
     return self.ready_count == 0
   end
 
-  --- Returns whether `put` would fail.
+  --- Returns whether the queue has reached its `capacity`.
   ---@return boolean
   function Queue.query:full()
     return self.count >= self.options.capacity

@@ -59,9 +59,9 @@ test("put_if has one winner until the key expires", function(t)
 end)
 
 test("the ttl is required", function(t)
-  t:fails("ttl must be", function() kv:put("a", 1) end)
-  t:fails("ttl must be", function() kv:put("a", 1, "60") end)
-  t:fails("ttl must be", function() kv:put_if("a", nil, 1) end)
+  t:fails("ttl: expected number", function() kv:put("a", 1) end)
+  t:fails("ttl must be", function() kv:put("a", 1, 0) end)
+  t:fails("ttl: expected number", function() kv:put_if("a", nil, 1) end)
   t:equal(kv:len(), 0)
 end)
 

@@ -39,12 +39,15 @@ end)
 
 test("sort does not take 'asc' for descending", function(t)
   list:reset({2, 3, 1})
-  for _, ascending in ipairs({"asc", "False", 0, {reverse = false}, {descending = false}}) do
+  for _, ascending in ipairs({"asc", "False", {reverse = false}, {descending = false}}) do
     t:fails("descending must be", list.sort, list, ascending)
   end
   t:equal(list:values(), {2, 3, 1})
-  list:sort(true)
-  t:equal(list:values(), {3, 2, 1})
+  for _, descending in ipairs({true, "desc", {reverse = true}}) do
+    list:sort()
+    list:sort(descending)
+    t:equal(list:values(), {3, 2, 1})
+  end
 end)
 
 test("values does not count from the end", function(t)

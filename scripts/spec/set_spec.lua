@@ -30,7 +30,7 @@ test("members come in order, and each is popped once", function(t)
 end)
 
 test("a table of keys is not a list of members", function(t)
-  t:fails("not a table of keys", function() set:update({ann = true}) end)
+  t:fails("members: expected", function() set:update({ann = true}) end)
   t:equal(set:update({true}), 1)
 end)
 

@@ -74,7 +74,7 @@ type objectCost struct {
 var builtins = []builtin{
 	{"kv", 9, "", kvSteps},
 	{"lock", 9, "", lockSteps},
-	{"queue", 9, "queue:configure{capacity = 100000}", queueSteps},
+	{"queue", 9, "", queueSteps},
 	{"ratelimiter", 9, `ratelimiter:define("slow", 0.001, 100) ratelimiter:define("fast", 10, 100)`, limiterSteps},
 	{"leaderboard", 30, "", leaderboardSteps},
 }

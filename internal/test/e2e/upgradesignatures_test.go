@@ -60,7 +60,8 @@ func (d declaration) accepts(old declaration) bool {
 	if old.variadic && (!d.variadic || len(d.params) > len(old.params)) {
 		return false
 	}
-	return slices.Equal(d.params[:len(old.params)], old.params) && slices.Equal(d.results, old.results)
+	takes := func(now, before string) bool { return now == before || now == "any" }
+	return slices.EqualFunc(d.params[:len(old.params)], old.params, takes) && slices.Equal(d.results, old.results)
 }
 
 func compareDeclarations(t *testing.T, released, current map[string]declaration) {

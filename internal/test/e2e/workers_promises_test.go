@@ -102,7 +102,7 @@ func jobFailsOnce(kind string) func(*workerStaff) {
 }
 
 func jobBecomesDeadLetter(s *workerStaff) {
-	s.lua("q:put('poison')")
+	s.lua("q:configure({tries = 5, backoff = 0}) q:put('poison')")
 	s.awaitLua("q.count == 0 and q.dead_count == 1 and q:dead_letters()[1].tries == 5")
 	s.await("the printed exception", func(w *staffWorker) bool {
 		return w.way == "go" || w.way == "lua" || strings.Contains(w.output(), "out of paper")
@@ -111,8 +111,8 @@ func jobBecomesDeadLetter(s *workerStaff) {
 
 func jobIsPostponed(s *workerStaff) {
 	s.lua("q:put('postpone')")
-	s.awaitLua("next(q.taken) ~= nil and select(2, next(q.taken)).due > " + fmt.Sprint(time.Now().Unix()+3000))
-	s.lua("q:ack((next(q.taken)))")
+	s.awaitLua("q.retries_count == 1 and q:list('reserved')[1].due > " + fmt.Sprint(time.Now().Unix()+3000))
+	s.lua("q:purge('reserved')")
 }
 
 func jobIsLost(s *workerStaff) {

@@ -96,9 +96,7 @@ assert(list:pop(1).id == 1 and list:get(2) == "three" and list:index({id = 5000}
 for _, q in ipairs({queue, pqueue}) do
   local receipt = next(q.taken)
   assert(q:reserve().receipt > receipt and q:ack(receipt) and q:put("new") > 6)
-  local limit = q.options.dead
-  assert(limit == 1000 or q.dead_is_default, "only a queue of 0.9 or later has another default")
-  assert(q:configure({capacity = 50000}).dead == (q.dead_is_default and 50000 or limit) and q:dropped() == 0)
+  assert(table.equal(q.options, {capacity = 1e9, tries = 20, dead = 1e9}) and q:dropped() == 0)
   assert(q:qsize() == 4 and q:reserve_or_wait("worker").tries == 1)
 end
 local token = select(3, lock:is_acquired("door"))
@@ -110,7 +108,8 @@ assert(select(2, barrier:arrive("start", "ben", 2, 9)) == "open" and barrier.end
 assert(registry:pick("web") == "w1" and registry:pick("many"))
 assert(scheduler:get("report").due == scheduler:set("report", 86400))
 assert(ratelimiter:left("login", "anna") < 3) ratelimiter:define("login", 1000, 3)
-assert(ledger:deposit("anna", 500, "pay-1") == 500 and ledger:deposit("anna", 1, "new") == 481)`)
+assert(ledger:deposit("anna", 500, "pay-1") == 500 and ledger:deposit("anna", 1, "new") == 481)
+assert(ledger.options.key_ttl == 0 and not ledger.timer) ledger:configure({key_ttl = 86400})`)
 		c.advanceClock(85_900) // to the registry, this is an outage
 		c.advanceClock(1)
 		c.advanceClock(99)
