@@ -6,7 +6,7 @@ if not seconds then
   exit(2)
 end
 -- A job is this worker's for 3 seconds, prolonged while it works: if it dies, the
--- job is another's at the latest 3 seconds later. A failed one comes back after 0.1.
+-- job is another's at the latest 3 seconds later. A failed one comes back after the queue's backoff.
 queue:run(function(what, job)
   print(name .. " begins " .. what .. ", try " .. job.tries)
   if what == "broken" then
@@ -14,4 +14,4 @@ queue:run(function(what, job)
   end
   sleep(seconds)
   print(name .. " has done " .. what)
-end, 3, 0.1)
+end, 3)

@@ -7,9 +7,6 @@ local collect_limit = 100  -- how many in one call
 
 function Payments:init()
   self.by_id = {} -- id -> {cents, state}
-  -- Retry after 1, 2, 4, ... seconds and then every ten minutes, for almost two hours in all.
-  -- There is room for every job to become a dead letter.
-  outbox:configure({tries = 20, backoff = 1, backoff_max = 600, capacity = 10000, dead = 10000})
 end
 
 --- Records a payment and its job together. Repeating an id does nothing.
@@ -21,9 +18,7 @@ function Payments.replicated:charge(id, cents)
     error("the amount must be positive", 0)
   end
   if not self.by_id[id] then
-    if not outbox:put({id = id, cents = cents}) then
-      error("too many payments are waiting for the provider", 0)
-    end
+    outbox:put({id = id, cents = cents})
     self.by_id[id] = {cents = cents, state = "pending"}
     self.collector = self.collector or after(collect_seconds, "tick")
   end
