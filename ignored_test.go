@@ -86,13 +86,13 @@ func TestIgnoredConfigIsLogged(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	want := []string{"Config.History", "below 200MB", "Config.FlushInterval", "Config.Insecure", "B.LUA", "c.lua"}
+	want := []string{"below 200MB", "Config.FlushInterval", "Config.Insecure", "B.LUA", "c.lua"}
 	if os.Symlink(t.TempDir(), filepath.Join(dir, "linked")) == nil {
 		want = append(want, "linked")
 	}
 	var log bytes.Buffer // a handler serialises its writes, and the node has stopped when this is read
 	n := startNode(t, syncsh.Config{
-		History: persist.History{Bytes: 1 << 20}, FlushInterval: time.Second, Insecure: true, Scripts: os.DirFS(dir),
+		Dir: t.TempDir(), History: persist.History{Bytes: 1 << 20}, FlushInterval: time.Second, Insecure: true, Scripts: os.DirFS(dir),
 		Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn})),
 	})
 	n.Shutdown(t.Context())

@@ -38,6 +38,9 @@ func luaFiles(files ...string) fstest.MapFS {
 
 func startNode(t testing.TB, cfg syncsh.Config) *syncsh.Node {
 	t.Helper()
+	if cfg.Addr != "" && cfg.Dir == "" {
+		cfg.Durability = "memory"
+	}
 	n, err := syncsh.Start(t.Context(), cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -213,21 +216,6 @@ func TestBackups(t *testing.T) {
 	}
 }
 
-func TestDoubtfulBackupDestinations(t *testing.T) {
-	for to, want := range map[string]string{
-		"~/backups":    "only a shell expands ~",
-		"nas:/backups": "is the local path",
-		"data/backups": "inside the data directory",
-	} {
-		t.Chdir(t.TempDir())
-		var log strings.Builder
-		n := startNode(t, syncsh.Config{Dir: "data", BackupTo: to, Logger: slog.New(slog.NewTextHandler(&log, nil))})
-		if err := n.Shutdown(t.Context()); err != nil || !strings.Contains(log.String(), want) {
-			t.Errorf("%s: %v; want %q in\n%s", to, err, want, &log)
-		}
-	}
-}
-
 func TestLintWarningsAreReported(t *testing.T) {
 	const source = "local V = object('vault', {strict = false})\n---@private\nfunction V.replicated:wipe() end"
 	var log strings.Builder
@@ -248,19 +236,23 @@ func TestLintWarningsAreReported(t *testing.T) {
 func TestErrorsNameFields(t *testing.T) {
 	for field, cfg := range map[string]syncsh.Config{
 		"Config.Addr: a node that has peers":      {Join: []string{"127.0.0.1:1"}},
-		"Config.Addr: address":                    {Addr: "nonsense"},
-		"Config.Join":                             {Addr: "127.0.0.1:0", Join: []string{"nonsense"}},
-		"Config.Advertise 192.0.2.0/24: the node": {Addr: "127.0.0.1:0", Advertise: "192.0.2.0/24"},
-		"Config.Expect":                           {Addr: "127.0.0.1:0", Expect: 99},
+		"Config.Addr: address":                    {Addr: "nonsense", Durability: "memory"},
+		"Config.Join":                             {Addr: "127.0.0.1:0", Join: []string{"nonsense"}, Durability: "memory"},
+		"Config.Advertise 192.0.2.0/24: the node": {Addr: "127.0.0.1:0", Advertise: "192.0.2.0/24", Durability: "memory"},
+		"Config.Expect":                           {Addr: "127.0.0.1:0", Expect: 99, Durability: "memory"},
 		"Config.Name":                             {Name: "a b"},
 		"Config.Durability":                       {Durability: "granite"},
-		"Config.Durability: fsync requires":       {Durability: "fsync"},
+		"Config.Dir: set Config.Dir":              {Durability: "fsync"},
+		`or set Config.Durability "memory"`:       {Addr: "127.0.0.1:0"},
+		"Config.History: requires Config.Dir":     {History: persist.History{Age: time.Hour}},
+		"Config.History: contradicts":             {Dir: "data", History: persist.History{Age: time.Hour}, NoHistory: true},
+		"Config.BackupTo: the backup destination": {BackupTo: "nas:/backups"},
 		"Config.BackupTo: S3 support is not":      {BackupTo: "s3://backups"},
 		"Config.BackupTo: scheduled":              {BackupKeep: 3},
 		"Config.BackupEvery":                      {BackupTo: "backups", BackupEvery: time.Millisecond},
 		"Config.Memory":                           {Memory: -1},
 		"Config.Scripts: can't read its root":     {Scripts: os.DirFS("missing")},
-		"set Config.KeyFile":                      {Addr: "0.0.0.0:0"},
+		"set Config.KeyFile":                      {Addr: "0.0.0.0:0", Durability: "memory"},
 		"Config.KeyFile: key file":                {KeyFile: "missing"},
 		"Config.Library":                          {Library: []string{"countr"}},
 		"Config.Scripts: contains no *.lua":       {Scripts: luaFiles()},

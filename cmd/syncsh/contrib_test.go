@@ -25,9 +25,6 @@ func TestContrib(t *testing.T) {
 			if name == "connect" || name == "ca-file" { // these are for clients
 				continue
 			}
-			if _, err := parseHistory(m[2]); name == "history" && err != nil {
-				t.Errorf("%s: %v", file, err)
-			}
 			if err := newNode().Flags().Set(name, m[2]); err != nil && m[2] != "" {
 				t.Errorf("%s: %s: %v", file, m[0], err)
 			}

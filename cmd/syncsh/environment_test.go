@@ -25,7 +25,7 @@ func TestNodeOutlivesItsLogReader(t *testing.T) {
 			defer r.Close()
 			defer w.Close()
 			addr := wiretest.Addrs(t, 1)[0]
-			node := exec.Command("syncsh", "node", "--addr", addr, "--expect", "1")
+			node := exec.Command("syncsh", "node", "--addr", addr, "--expect", "1", "--durability", "memory")
 			node.Stderr = w
 			if reader == "closed" {
 				r.Close()

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -30,10 +31,13 @@ func startProcess(t *testing.T, args ...string) *nodetest.Process {
 }
 
 // startNodeWith starts a node like startProcess, but adds the given environment variables and
-// passes no default flags.
+// passes no default flags, except that a node without --data runs in memory.
 func startNodeWith(t *testing.T, env []string, args ...string) *nodetest.Process {
 	t.Helper()
 	effort.Integration(t)
+	if !slices.Contains(args, "--data") {
+		args = append([]string{"--durability", "memory"}, args...)
+	}
 	p := &nodetest.Process{Name: "the node", Binary: "syncsh", Args: append([]string{"node"}, args...), Env: env}
 	if err := p.Start(); err != nil {
 		t.Fatal(err)

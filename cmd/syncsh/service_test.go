@@ -28,7 +28,7 @@ func serverCommands(t *testing.T) map[string][]string {
 		t.Fatal(err)
 	}
 	return map[string][]string{
-		"node":    {"node", "--name", "n1", "--addr", "127.0.0.1:0", "--expect", "1"},
+		"node":    {"node", "--name", "n1", "--addr", "127.0.0.1:0", "--expect", "1", "--durability", "memory"},
 		"gateway": {"gateway", "--audience", "notes", "--secret-file", secret, "--addr", "127.0.0.1:0", "-c", addr},
 	}
 }

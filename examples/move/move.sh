@@ -23,7 +23,7 @@ refuse() {
 
 # After the drop, the history has the only current copy of the objects.
 syncsh status -c "$old" --json | jq -en 'input | all(.nodes[]; .history_seconds or .history_bytes)' >/dev/null ||
-  refuse "every node must be running with --history"
+  refuse "every node must be running and keep a history"
 
 # The trial reads the data directory, as the real load will, so it also proves that this works.
 latest=$(syncsh backup "move-$(date +%s).snap" -c "$old" --json | jq -en input.index) ||

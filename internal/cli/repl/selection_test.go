@@ -12,6 +12,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/server/service"
 	"github.com/syncsh/syncsh/internal/test/effort"
 )
 
@@ -43,7 +44,7 @@ type shopPrompt struct {
 }
 
 func newShopPrompt(t *testing.T, pretty *shell.Pretty) *shopPrompt {
-	e, err := StartEmbedded(t.Context(), "", "test")
+	e, err := StartEmbedded(t.Context(), service.Config{})
 	if err != nil {
 		t.Fatal(err)
 	}

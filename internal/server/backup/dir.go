@@ -34,7 +34,7 @@ func (d Dir) List(context.Context) (files []File, err error) {
 }
 
 func (d Dir) Put(_ context.Context, name string, content *io.SectionReader) error {
-	if err := os.MkdirAll(string(d), 0o750); err != nil {
+	if err := os.MkdirAll(string(d), 0o700); err != nil {
 		return err
 	}
 	f, err := os.OpenFile(d.Location(name+partialSuffix), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)

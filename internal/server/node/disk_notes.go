@@ -1,6 +1,11 @@
 package node
 
 import (
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"strings"
+
 	"github.com/syncsh/syncsh/gossip"
 	"github.com/syncsh/syncsh/persist"
 )
@@ -17,11 +22,28 @@ var NoteChecks = map[string]func(content []byte) error{
 		return state.Check()
 	},
 	backupFile: func(content []byte) error {
-		_, err := decodeBackupNote(content)
+		_, err := decodeLineNote(content)
+		return err
+	},
+	historyFile: func(content []byte) error {
+		_, err := decodeHistoryNote(content)
 		return err
 	},
 	persist.DivergedFile: func(content []byte) error {
 		_, err := persist.ParseDivergences(content)
 		return err
 	},
+}
+
+// encodeLineNote returns a note that holds a line of text and its checksum.
+func encodeLineNote(line string) string {
+	return fmt.Sprintf("%08x %s\n", crc32.ChecksumIEEE([]byte(line)), line)
+}
+
+func decodeLineNote(content []byte) (line string, err error) {
+	_, line, _ = strings.Cut(strings.TrimSuffix(string(content), "\n"), " ")
+	if encodeLineNote(line) != string(content) {
+		return "", errors.New("checksum mismatch")
+	}
+	return line, nil
 }

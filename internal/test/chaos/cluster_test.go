@@ -338,7 +338,7 @@ func TestProductionHasNoFaults(t *testing.T) {
 	if strings.Contains(string(out), "internal/test/fault") {
 		t.Error("a production binary contains internal/test/fault")
 	}
-	cmd := exec.Command(binary, "node", "--name", "n1", "--addr", "127.0.0.1:0", "--expect", "1")
+	cmd := exec.Command(binary, "node", "--name", "n1", "--addr", "127.0.0.1:0", "--expect", "1", "--durability", "memory")
 	cmd.Env = append(os.Environ(), "SYNCSH_CHAOS=1")
 	cmd.Stdin = strings.NewReader("")
 	var exit *exec.ExitError

@@ -168,7 +168,10 @@ func (t *testbed) startSyncshAt(at site, purpose, object string, size int, durab
 	}
 	for i, addr := range config.Addrs {
 		name := nodeName(purpose, i, size)
-		own := []string{"--name", name, "--addr", addr, "--data", filepath.Join(at.dir, name)}
+		own := []string{"--name", name, "--addr", addr}
+		if durability != "memory" {
+			own = append(own, "--data", filepath.Join(at.dir, name))
+		}
 		if err := t.start(name, at.command(t.syncsh, slices.Concat(args, own)...)); err != nil {
 			return config, "", err
 		}

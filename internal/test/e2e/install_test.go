@@ -263,7 +263,7 @@ func runREADMESession(t *testing.T, binDir string) {
 			s.kind, s.command = "console", "syncsh"
 		}
 		if s.command == "make run" {
-			s.command = "SYNCSH_CONNECT= " + makeRunCommand(t) // only the test sets that variable
+			s.command = makeRunCommand(t)
 		}
 		s.command = strings.ReplaceAll(s.command, "bin/syncsh", "syncsh")
 		if p.runStep(s) && s.command != "" && len(s.want) > 0 {

@@ -58,7 +58,8 @@ func TestClientsAreTheCluster(t *testing.T) {
 			if err := os.WriteFile(filepath.Join(m.dir, "bad.lua"), []byte(`local B = object "b" function B:init() error("on purpose") end`), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			m.expect(m.run(map[string]any{"addr": "127.0.0.1:0"}, "bad.lua"), "on purpose")
+			m.expect(m.run(map[string]any{"addr": "127.0.0.1:0", "durability": "memory"}, "bad.lua"), "on purpose")
+			m.expect(m.run(map[string]any{"addr": "127.0.0.1:0"}), "set --data to a directory")
 			m.expect(m.run(map[string]any{"adr": "127.0.0.1:0"}), "--adr")
 			m.expect(m.run(map[string]any{"addr": "127.0.0.1:0", "keyFile": ""}), "--key-file must not be empty")
 		})
@@ -75,7 +76,7 @@ func TestSupervisedNodeWaitsForItsPort(t *testing.T) {
 	}
 	defer old.Close()
 	c := &cluster{t: t}
-	p := c.startProgram(t.TempDir(), []string{"sh", "-c", `exec "$0" node --supervised --expect 1 --addr "$1" 2>&1`, binary, addr})
+	p := c.startProgram(t.TempDir(), []string{"sh", "-c", `exec "$0" node --supervised --expect 1 --durability memory --addr "$1" 2>&1`, binary, addr})
 	for !strings.Contains(p.readLine(), "the port is in use") {
 	}
 	old.Close()
@@ -96,7 +97,7 @@ func TestSupervisedNodeAnswersOnlyToItsParent(t *testing.T) {
 	defer manager.Close()
 	addr := wiretest.Addrs(t, 1)[0]
 	c := &cluster{t: t}
-	p := c.startProgram(dir, []string{binary, "node", "--supervised", "--expect=1", "--log-level=error", "--addr=" + addr, "counter"}, "NOTIFY_SOCKET="+socket)
+	p := c.startProgram(dir, []string{binary, "node", "--supervised", "--expect=1", "--durability=memory", "--log-level=error", "--addr=" + addr, "counter"}, "NOTIFY_SOCKET="+socket)
 	p.readLine() // it is ready
 
 	for i, signal := range []syscall.Signal{syscall.SIGTERM, syscall.SIGQUIT, syscall.SIGHUP, syscall.SIGINT} {

@@ -34,7 +34,7 @@ function A.replicated:add(i, cents) local row = self.rows["acct" .. i] row.cents
 	var pauses, others, quiet, durations []time.Duration
 	var peakBytes, paid int64
 	for range undos {
-		if err := n.runCommand("snapshot"); err != nil { // history is kept without --history, back to the snapshot before
+		if err := n.runCommand("snapshot"); err != nil {
 			b.Fatal(err)
 		}
 		customers := n.startCustomers(b.N)

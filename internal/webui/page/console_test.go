@@ -20,6 +20,7 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/secure"
 	"github.com/syncsh/syncsh/internal/server/node"
+	"github.com/syncsh/syncsh/internal/server/service"
 	"github.com/syncsh/syncsh/internal/test/cluster"
 	"github.com/syncsh/syncsh/scripts"
 )
@@ -325,7 +326,7 @@ func TestConsoleWithOneMethod(t *testing.T) {
 // cluster after the user has left.
 func TestConsoleWithoutBrowser(t *testing.T) {
 	t.Parallel()
-	e, err := repl.StartEmbedded(t.Context(), "", "test")
+	e, err := repl.StartEmbedded(t.Context(), service.Config{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -59,7 +59,7 @@ def repl_dict(entries):
 
 def setUpModule():
     global cluster
-    cluster = LocalNode(name="n1", addr=NEW_ADDR, expect=1, log_level="error", timeout=60)
+    cluster = LocalNode(name="n1", addr=NEW_ADDR, expect=1, durability="memory", log_level="error", timeout=60)
     unittest.addModuleCleanup(cluster.close)
 
 
