@@ -22,14 +22,21 @@ import (
 // serverCommands returns the arguments of a node, and those of a gateway for a running cluster.
 func serverCommands(t *testing.T) map[string][]string {
 	addr := wiretest.Addrs(t, 1)[0]
-	startProcess(t, "--addr", addr).AwaitLine(t, "msg=ready")
+	key := filepath.Join(t.TempDir(), "cluster.key")
+	requireOutput(t, "new key", "keygen", key)
+	startProcess(t, "--addr", addr, "--key-file", key).AwaitLine(t, "msg=ready")
+	login, err := exec.Command("syncsh", "user", "add", "site", "call", "as:visitor:*", "-c", addr, "--key-file", key, "--timeout", patience.String()).Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("SYNCSH_CONNECT", strings.TrimSpace(string(login)))
 	secret := filepath.Join(t.TempDir(), "secret")
 	if err := os.WriteFile(secret, []byte(strings.Repeat("s", 32)), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	return map[string][]string{
 		"node":    {"node", "--name", "n1", "--addr", "127.0.0.1:0", "--expect", "1", "--durability", "memory"},
-		"gateway": {"gateway", "--audience", "notes", "--secret-file", secret, "--addr", "127.0.0.1:0", "-c", addr},
+		"gateway": {"gateway", "--audience", "notes", "--secret-file", secret, "--addr", "127.0.0.1:0"},
 	}
 }
 

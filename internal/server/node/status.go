@@ -3,6 +3,7 @@ package node
 import (
 	"fmt"
 	"runtime"
+	"sync"
 	"time"
 
 	"github.com/syncsh/syncsh/internal/codec"
@@ -73,7 +74,7 @@ func (l *loop) answerStatus(to replica.Replier, req wire.Request) {
 		to.Reply(req.ID, t.results[req.Login])
 		return
 	}
-	l.reports.push(reportAsk{to, req.ID, t.status})
+	l.reports.push(reportAsk{to, req.ID, t.status, l.readsAll(req.Login)})
 }
 
 // statusAnswers caches the status while the loop handles one batch of inputs.
@@ -87,6 +88,7 @@ type reportAsk struct {
 	to     replica.Replier
 	id     uint64
 	status *wire.NodeStatus
+	whole  bool // otherwise the user gets onlyCounts
 }
 
 // reportCalls serves the requests for call statistics. A report costs as much as several
@@ -104,9 +106,14 @@ func (n *Node) reportCalls() {
 		}
 		s := *asked[len(asked)-1].status
 		s.Calls = n.calls.Report(n.calls.Now())
-		result := statusResult(&s)
+		whole := sync.OnceValue(func() []byte { return statusResult(&s) })
+		counts := sync.OnceValue(func() []byte { return statusResult(onlyCounts(s)) })
 		for _, a := range asked {
-			a.to.Reply(a.id, result)
+			if a.whole {
+				a.to.Reply(a.id, whole())
+			} else {
+				a.to.Reply(a.id, counts())
+			}
 		}
 		n.flushReplies()
 	}

@@ -226,7 +226,7 @@ func (s *site) send(op wire.Op, payload []byte, endUser string) (command.Result,
 // TestPermissions sends every operation and route as a user with each kind of permission.
 func TestPermissions(t *testing.T) { checkPermissions(t, "") }
 
-// A login can act for an end user by naming that user in a request. Doing so must not change the
+// A login can act for an end user by naming that user in a request. Doing so must not add to the
 // login's permissions, even if the name ("A" here) is also that of an administrator.
 func TestPermissionsWhileActing(t *testing.T) {
 	effort.Long(t)
@@ -248,7 +248,11 @@ func checkPermissions(t *testing.T, endUser string) {
 	}
 	admin.newUserSite("A", "admin")
 	for _, h := range testUsers {
-		s := admin.newUserSite(string(h.letter), append(also, h.permission)...)
+		permissions := append(also, h.permission)
+		if objects, ok := strings.CutPrefix(h.permission, "call"); ok && endUser != "" { // see TestVisitorsReadOnlyWithRead
+			permissions = append(permissions, "read"+objects)
+		}
+		s := admin.newUserSite(string(h.letter), permissions...)
 		check := func(what, response string, denied bool, allowed string) {
 			if want := !strings.ContainsRune(allowed, h.letter); denied != want {
 				t.Errorf("%s with %s: denied is %v, want %v: %.200q", what, h.permission, denied, want, response)

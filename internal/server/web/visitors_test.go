@@ -31,6 +31,21 @@ func TestVisitorsOnlyUseObjects(t *testing.T) {
 	root.expect(200, `/^.*may only use objects.*\n{"values"`, "POST /v1/calls", `{"drop":"kv"}`+"\n"+`["kv","len"]`, visiting("ann"))
 }
 
+// For a visitor, the permission call covers only methods, because the state has everybody's data.
+func TestVisitorsReadOnlyWithRead(t *testing.T) {
+	admin := boardSite(t)
+	site := admin.newUserSite("site", "call:board", "read:counter", "as:*")
+	site.expect(200, `/"values":\["ann"\]`, "POST /v1/call/board/take", "", visiting("ann"))
+	site.expect(200, `/"values":\["ann"\]`, "GET /v1/call/board/mine", "", visiting("ann"))
+	for _, what := range []string{"GET /v1/state/board", "GET /v1/state/board/note", "GET /v1/watch/board", "GET /v1/mirror/board"} {
+		site.expect(403, `/requires read:board`, what, "", visiting("ann"))
+	}
+	site.expect(200, `/"value"`, "GET /v1/state/counter", "", visiting("ann"))
+	site.expect(200, `/SECRET STATE`, "GET /v1/state/board/note", "")
+	admin.newUserSite("caller", "call", "as:*").expect(403, `/requires read:OBJECT`, "GET /v1/watch?topic=*", "", visiting("ann"))
+	admin.newUserSite("reader", "call:board", "read:board", "as:*").expect(200, `/SECRET STATE`, "GET /v1/state/board/note", "", visiting("ann"))
+}
+
 // A request that is meant for one user has no effect if the proxy names another, and its response
 // says who that is.
 func TestExpectedUser(t *testing.T) {

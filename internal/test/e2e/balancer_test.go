@@ -234,7 +234,7 @@ func (r *balancedRun) createObjects() {
 		r.call("lock", "try_acquire", "gate-"+name, "test", 86400)
 	}
 	var err error
-	r.secret, err = r.admin.AddUser(r.t.Context(), "app", "call", "as:visitor:*")
+	r.secret, err = r.admin.AddUser(r.t.Context(), "app", "call", "read", "as:visitor:*")
 	r.must(err)
 }
 

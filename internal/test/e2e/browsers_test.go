@@ -106,7 +106,7 @@ func startNotesSite(t *testing.T, project string) *notesSite {
 			p.runStep(s)
 		}
 	}
-	c := newCluster(t, 1)
+	c := newCluster(t, 1, optionalLogins(t)...)
 	s := &notesSite{cluster: c, dir: filepath.Join(p.dir, "notes")}
 	c.startAll()
 	c.syncsh("status", "--wait", patience.String(), "-c", c.connect())
@@ -118,7 +118,7 @@ func startNotesSite(t *testing.T, project string) *notesSite {
 	s.workerURL = workerSite.URL + "/"
 	secret := filepath.Join(s.dir, "token.secret")
 	writeText(t, secret, tokenSecret)
-	s.gateway = startGateway(t, c.connect(), "--secret-file", secret, "--files", filepath.Join(s.dir, "dist"),
+	s.gateway = startGateway(t, gatewayLogin(t, c.connect()), "--secret-file", secret, "--files", filepath.Join(s.dir, "dist"),
 		"--public", "notes.banner", "--allow-origin", workerSite.URL)
 	s.url = "http://" + s.gateway.addr
 	writeText(t, filepath.Join(workerFiles, "index.html"), workerPage)

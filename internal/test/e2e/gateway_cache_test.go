@@ -40,14 +40,14 @@ func visitorHeader(t *testing.T, name string, life time.Duration) http.Header {
 
 // Behind a caching nginx, nobody gets another visitor's error or result, or a file of the last build.
 func TestGatewayBehindCache(t *testing.T) {
-	c := newCluster(t, 1)
+	c := newCluster(t, 1, optionalLogins(t)...)
 	c.startAll()
 	c.syncsh("status", "--wait", "60s", "-c", c.connect())
 	c.syncsh("deploy", "testdata/gateway/notes.lua", "-c", c.connect())
 	files := t.TempDir()
 	secret := filepath.Join(c.dir, "secret")
 	writeText(t, secret, tokenSecret)
-	g := startGateway(t, c.connect(), "--secret-file", secret, "--files", files)
+	g := startGateway(t, gatewayLogin(t, c.connect()), "--secret-file", secret, "--files", files)
 	proxy := startNginx(t, fmt.Sprintf(cachingProxy, g.addr))
 
 	expect := func(status int, want, path string, header http.Header) {

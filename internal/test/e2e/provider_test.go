@@ -194,7 +194,7 @@ func TestGatewayWithProvider(t *testing.T) {
 // Better Auth has no OpenID discovery, and issues tokens for addresses that nobody has verified.
 func TestGatewayWithBetterAuth(t *testing.T) {
 	dir := newPageProject(t)
-	c := newCluster(t, 1)
+	c := newCluster(t, 1, optionalLogins(t)...)
 	c.startAll()
 	c.syncsh("status", "--wait", "60s", "-c", c.connect())
 	c.syncsh("deploy", "testdata/gateway/notes.lua", "-c", c.connect())
@@ -205,8 +205,9 @@ func TestGatewayWithBetterAuth(t *testing.T) {
 	unverified := provider.readLine()
 	verified := provider.readLine()
 
+	login := gatewayLogin(t, c.connect())
 	start := func(issuer, claim string) *process {
-		return startGateway(t, c.connect(), "--issuer", issuer, "--audience", base, "--jwks-url", base+"/api/auth/jwks", "--claim", claim)
+		return startGateway(t, login, "--issuer", issuer, "--audience", base, "--jwks-url", base+"/api/auth/jwks", "--claim", claim)
 	}
 	byEmail := start(base, "email")
 	for _, visit := range []struct {

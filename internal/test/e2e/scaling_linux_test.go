@@ -61,8 +61,8 @@ func signToken(b *testing.B, user string) string {
 }
 
 // startScaled starts a durable cluster, deploys the script, and returns the leader.
-func startScaled(b *testing.B, voters, observers int, script string) scaledNode {
-	c, addrs := &cluster{dir: b.TempDir()}, wiretest.Addrs(b, voters+observers)
+func startScaled(b *testing.B, voters, observers int, script string, flags ...string) scaledNode {
+	c, addrs := &cluster{dir: b.TempDir(), nodeFlags: flags}, wiretest.Addrs(b, voters+observers)
 	var leader scaledNode
 	for i, addr := range addrs {
 		if i < voters {
@@ -202,8 +202,8 @@ func BenchmarkScalingVisitors(b *testing.B) {
 // the TypeScript client, each page renews its stream every 15 s.
 func BenchmarkScalingGateway(b *testing.B) {
 	const visitors, renewalPeriod = 5000, 15 * time.Second
-	n := startScaled(b, 1, 0, hallScript)
-	g := scaledNode{process: startGateway(b, n.addr), b: b}
+	n := startScaled(b, 1, 0, hallScript, optionalLogins(b)...)
+	g := scaledNode{process: startGateway(b, gatewayLogin(b, n.addr)), b: b}
 	emptyGateway, emptyNode := g.residentKiB(b), n.residentKiB(b)
 	var leases []string
 	for i := range visitors {
