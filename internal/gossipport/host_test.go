@@ -57,3 +57,35 @@ func TestOnHost(t *testing.T) {
 		}
 	}
 }
+
+// An address that will not last is chosen only if the host has no better one, with or without a subnet.
+func TestLastResorts(t *testing.T) {
+	for name, mark := range map[string]func(*socket.HostAddr){
+		"temporary":  func(a *socket.HostAddr) { a.Temporary = true },
+		"no carrier": func(a *socket.HostAddr) { a.NoCarrier = true },
+		"on lo":      func(a *socket.HostAddr) { a.OnLoopback = true },
+	} {
+		for want, host := range map[string]listedHost{
+			"203.0.113.7": hostWith("10.0.0.5", "203.0.113.7"),
+			"10.0.0.5":    hostWith("10.0.0.5"),
+		} {
+			mark(&host.addrs[0])
+			if got, err := bestAddr(host.addrs); got.String() != want {
+				t.Errorf("%s: got %v, %v; want %s", name, got, err, want)
+			}
+			if got, err := InSubnet(host, netip.MustParsePrefix("0.0.0.0/0")); got.String() != want || err != nil {
+				t.Errorf("%s, in a subnet: got %v, %v; want %s", name, got, err, want)
+			}
+		}
+	}
+}
+
+func TestSameSubnet(t *testing.T) {
+	host := hostWith("10.0.0.5")
+	host.addrs[0].Subnet = netip.MustParsePrefix("10.0.0.0/24")
+	for ip, want := range map[string]bool{"10.0.0.9": true, "10.0.1.9": false} {
+		if got := SameSubnet(host, host.addrs[0].IP, netip.MustParseAddr(ip)); got != want {
+			t.Errorf("%s: got %v, want %v", ip, got, want)
+		}
+	}
+}

@@ -187,6 +187,11 @@ func TestAdvertiseSubnet(t *testing.T) {
 		sites[1].conf.Addr = "203.0.113.2:7400"
 		runSites(sites...)
 		sites[0].expectMembers("203.0.113.1:7400", "203.0.113.2:7400", "203.0.113.3:7400")
+
+		// A member restarts although its host has gained a floating address in the subnet.
+		sites[2].host.AddAddr("203.0.113.100")
+		runSites(sites[2])
+		sites[0].expectMembers("203.0.113.1:7400", "203.0.113.2:7400", "203.0.113.3:7400")
 	})
 }
 
