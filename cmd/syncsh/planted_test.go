@@ -449,9 +449,12 @@ func TestPlantedFaultsSeparateClusters(t *testing.T) {
 	c, other := newFaultCluster(t, 1, node.Config{}), newFaultCluster(t, 1, node.Config{})
 	other.nodes[0].Kill()
 	c.nodes[0].Kill() // a node refuses to start if a join address has already responded from another cluster
-	other.confs[0].Name, other.confs[0].Data, other.confs[0].Join = "other", t.TempDir(), c.addrs
+	other.confs[0].Name, other.confs[0].Data, other.confs[0].Join = "other", t.TempDir(), nil
 	other.restart(0)
 	other.run("status", "--wait", patience.String())
+	other.nodes[0].Kill()
+	other.confs[0].Join = c.addrs // a blank node would refuse to bootstrap beside them
+	other.restart(0)
 	c.restart(0)
 	for _, command := range []string{"status", "doctor"} {
 		c.eventually(func() error {

@@ -189,11 +189,54 @@ raise SystemExit`,
 	},
 	{
 		name: "an empty target",
-		py: `import logging
-logging.getLogger("syncsh").addFilter(lambda record: print(record.getMessage()[:19]))
-assert Cluster("").nodes == cluster.nodes`,
+		ts: `process.env.SYNCSH_CONNECT = "";
+for (const target of ["", undefined]) {
+  try { new Cluster(target) } catch (e) { console.log(e.message.slice(-15)) }
+}`,
+		py: `import os
+os.environ["SYNCSH_CONNECT"] = ""
+for target in "", None:
+    try:
+        Cluster(target)
+    except ValueError as e:
+        print(str(e)[-15:])`,
 		serve: func(*mockNodes, int, http.ResponseWriter, *http.Request) {},
-		want:  "the target is empty",
+		want:  "no node address\nno node address",
+	},
+	{
+		name: "a client stays with its first cluster, and its worker and watch end when only another responds",
+		ts: `const { consumeQueue } = await import("./syncsh.js");
+const brief = new Cluster(undefined, { timeout: 2000 });
+const watch = brief.watch("counter");
+await watch.next();
+console.log(await brief.call("counter", "inc", []));
+const report = (e) => console.log(e.code, e.detail);
+await Promise.all([consumeQueue(brief, "queue", () => {}).catch(report), watch.next().catch(report)]);`,
+		py: `import syncsh
+brief = Cluster(timeout=2)
+watch = brief.watch("counter")
+next(watch)
+print(brief.call("counter", "inc", []))
+for each in watch, syncsh.Consumer(brief, "queue"):
+    try:
+        next(iter(each))
+    except SyncshError as e:
+        print(e.code, e.detail)`,
+		// The first node serves the watch. Only the second serves a call, and then the cluster is gone.
+		serve: func(c *mockNodes, node int, w http.ResponseWriter, r *http.Request) {
+			switch named := r.Header.Get("Syncsh-Cluster"); {
+			case named == "" && r.URL.Path != "/v1/calls":
+				w.Header().Set("Syncsh-Cluster", "first")
+				io.WriteString(w, "id: 1\ndata: [{\"kind\":\"event\",\"number\":1,\"values\":[]}]\n\n")
+			case named == "first" && node == 1 && r.URL.Path == "/v1/calls" && c.executed.Load() == 0:
+				c.executeBatch(w, r, func(string) bool { return true })
+			default:
+				w.Header().Set("Syncsh-Cluster", "other")
+				w.WriteHeader(http.StatusServiceUnavailable)
+				io.WriteString(w, refusal("no_leader", 503, "false"))
+			}
+		},
+		want: "1\ndenied a text\ndenied a text",
 	},
 	{
 		name: "each warning is logged once, up to a limit",

@@ -210,7 +210,16 @@ func TestForeignClusterResponses(t *testing.T) {
 func TestDuplicateMemberName(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
 		addrs := memnet.Addrs(t, 4)
-		n1 := startNode(t, Config{Name: "n1", Addr: addrs[0], Data: t.TempDir(), Expect: 1, Join: []string{addrs[3]}})
+		first := Config{Name: "n1", Addr: addrs[0], Data: t.TempDir(), Expect: 1, Join: []string{addrs[3]}}
+		if _, err := tryStart(t, first); !errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), "to create a new one remove --join") {
+			t.Errorf("a blank node beside a silent join address: %v", err)
+		}
+		alone := first
+		alone.Join = nil
+		n1 := startNode(t, alone)
+		await(t, n1)
+		n1.Kill()
+		n1 = startNode(t, first)
 		defer n1.Kill()
 		await(t, n1)
 		n2 := startNode(t, Config{Name: "n2", Addr: addrs[1], Data: t.TempDir(), Join: addrs[:1]})

@@ -88,7 +88,8 @@ func TestSoleVoterExplainsItsAddress(t *testing.T) {
 		n1, n2 := newSite(t, "n1", "203.0.113.1"), newSite(t, "n2", "203.0.113.2")
 		n1.host.AddHiddenAddr("10.8.0.1")
 		n1.conf.Expect = 1
-		n1.conf.Join = []string{"203.0.113.9:7400"}
+		runSites(n1)
+		n1.conf.Join = []string{"203.0.113.9:7400"} // a blank node would refuse to bootstrap beside it
 		runSites(n1)
 		n1.expectNoDoubt()
 		n2.conf.Join = []string{"203.0.113.1:7400"}

@@ -36,31 +36,20 @@ func (r *helperRun) restoreUnderDrivers() {
 		r.t.Errorf("the backup has tick %d, but tick %d was acknowledged before it began", restored, before)
 	}
 	defer inBackground(r.t, r.runProbeLoop)()
-	r.awaitWorkingOrEnded(began, restored)
+	r.awaitEnded(began)
 }
 
-// awaitWorkingOrEnded checks what the drivers notice of a restore that began at the given time, and
-// went back to a tick. Python and TypeScript continue, apart from their subscriptions that depend
-// on a position in the log. Those must fail, and so must everything in Go and Lua.
-func (r *helperRun) awaitWorkingOrEnded(began time.Time, tick int64) {
-	serving := time.Now()
+// awaitEnded checks that everything that the drivers do fails after a restore that began at the given time.
+func (r *helperRun) awaitEnded(began time.Time) {
 	signs := r.expectSigns()
-	mustEnd := func(a activity) bool {
-		return usesGoClient(a.driver) || a.name == "events" || a.name == "mirror" || a.name == "live"
-	}
 	pollUntil(2*recoveryTimeout, func() bool {
 		for _, x := range r.recordsSince(began) {
-			maps.DeleteFunc(signs, func(a activity, s sign) bool {
-				if mustEnd(a) {
-					return x.ends(a)
-				}
-				return x.at.After(serving) && x.shows(a.driver, s, tick)
-			})
+			maps.DeleteFunc(signs, func(a activity, _ sign) bool { return x.ends(a) })
 		}
 		return len(signs) == 0
 	})
 	for a := range signs {
-		r.t.Errorf("restore: %s: its %s has neither continued nor ended as the manual says", a.driver, a.name)
+		r.t.Errorf("restore: %s: its %s has not ended", a.driver, a.name)
 	}
 }
 
@@ -72,7 +61,7 @@ func (r record) ends(a activity) bool {
 	case isLua(r.driver):
 		return r.kind == "exit"
 	case a.name == "write":
-		return r.kind == "refused" && strings.Contains(r.text, "belongs to cluster")
+		return r.kind == "refused" && strings.Contains(r.text, "belongs to")
 	}
 	return r.kind == "error" && r.subject == a.name
 }

@@ -1,5 +1,6 @@
 // A call, and how its outcome reaches the caller.
 import { after, now } from "./time.js";
+import type { _Nodes } from "./nodes.js";
 import { type _Problem, type _Value, _UNAVAILABLE, lost } from "./values.js";
 
 const _UTF8_MAX = 3; // bytes for one UTF-16 code unit
@@ -18,6 +19,7 @@ export interface _CallOptions {
   /** The call as JSON. */
   line: string;
   timeout: number;
+  nodes: _Nodes;
   /** From _Nodes.begin(). It tells whom the call is for. */
   began: number;
   /** The user that it acts for. */
@@ -51,7 +53,7 @@ export class _Call {
   #resolve!: (answer: _Answer) => void;
   #timer: ReturnType<typeof after>;
 
-  constructor({ object, line, timeout, began, acting, caller }: _CallOptions) {
+  constructor({ object, line, timeout, nodes, began, acting, caller }: _CallOptions) {
     this.object = object;
     this.line = line;
     this.timeout = timeout;
@@ -60,7 +62,7 @@ export class _Call {
     this.began = began;
     this.deadline = now() + timeout;
     this.answer = new Promise((resolve) => (this.#resolve = resolve));
-    this.#timer = after(timeout, () => this.#expire());
+    this.#timer = after(timeout, () => this.#expire(nodes));
   }
 
   /** Stands for its object and user. Different users' calls need no order. */
@@ -106,10 +108,10 @@ export class _Call {
     this.end(unknown ? { ...problem, happened: null } : problem);
   }
 
-  #expire() {
+  #expire(nodes: _Nodes) {
     const problem = this.lastProblem ?? lost({ message: `waited ${this.timeout} ms` });
     const unknown = this.sent || this.mayHaveHappened;
-    this.end({ ...problem, happened: unknown ? null : false });
+    this.end(nodes.final({ ...problem, happened: unknown ? null : false }, this.deadline - this.timeout, this.timeout));
   }
 }
 

@@ -16,7 +16,7 @@ const _SERVER_ERROR = 500;
 export const _UNAVAILABLE = 503;
 const _GATEWAY_TIMEOUT = 504;
 
-const _FROM_PROXY = "a proxy responded with status";
+export const _FROM_PROXY = "a proxy responded with status";
 
 /** The error from a failed call. */
 export class SyncshError extends Error {

@@ -139,7 +139,8 @@ class _Call:
         last = self.last_error
         if last is None:
             return SyncshError("timeout", f"no response within {self.timeout:g} s", happened, _GATEWAY_TIMEOUT)
-        return SyncshError(last.code, last.detail, happened, last.status, index=last.index)
+        error = SyncshError(last.code, last.detail, happened, last.status, index=last.index)
+        return self.nodes._final(error, self.deadline - self.timeout, self.timeout)
 
 
 def _is_retryable(error: SyncshError) -> bool:

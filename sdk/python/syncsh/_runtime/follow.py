@@ -73,8 +73,8 @@ class _Follower:
         After each yield, reconnect() says whether to replace the request. Each attempt begins with share(), which
         either makes the attempt on a shared connection, or returns False to leave it to the link.
         """
-        link = self.link
-        self.by = math.inf if self._begun else _now() + self._nodes.timeout
+        link, began = self.link, _now()
+        self.by = math.inf if self._begun else began + self._nodes.timeout
         while not link.stopped:
             try:
                 if not share():
@@ -85,8 +85,9 @@ class _Follower:
                             break
                     link.leave()
             except SyncshError as e:
-                if not link.stopped and (not self._may_pass(e) or _now() + self.patience / 10 > self.by):
-                    raise
+                error = self._nodes._final(e, began, self._nodes.timeout)
+                if not link.stopped and (not self._may_pass(error) or _now() + self.patience / 10 > self.by):
+                    raise error from None
             finally:
                 link.close()
             if not link.stopped:
