@@ -132,7 +132,10 @@ func checkExitOnSignal(ts *testscript.TestScript, signalName, wantCode string, c
 	out := &outputBuffer{written: make(chan struct{})}
 	cmd := exec.Command(command[0], command[1:]...)
 	cmd.Dir = ts.MkAbs(".")
-	cmd.Env = append(os.Environ(), "SYNCSH_CONNECT="+ts.Getenv("SYNCSH_CONNECT"), "TMPDIR="+ts.Getenv("TMPDIR"))
+	cmd.Env = append(os.Environ(), "TMPDIR="+ts.Getenv("TMPDIR"))
+	if connect := ts.Getenv("SYNCSH_CONNECT"); connect != "" {
+		cmd.Env = append(cmd.Env, "SYNCSH_CONNECT="+connect)
+	}
 	cmd.Stdin = strings.NewReader(ts.Getenv("INPUT"))
 	cmd.Stdout, cmd.Stderr = out, out
 	ts.Check(cmd.Start())
