@@ -27,6 +27,8 @@ func readPages(page []byte, next func() ([]byte, error), depth int) (any, error)
 			switch {
 			case p.Array:
 				table = make([]any, 0, size)
+			case p.Keyed:
+				table = map[any]any{}
 			case len(p.Entries) > 0 && !isString(p.Entries[0].Key): // string keys sort last, so if the first key is a string, all keys are
 				table = make(map[any]any, size)
 			default:

@@ -66,13 +66,13 @@ func TestTree(t *testing.T) {
 			switch r.IntN(3) {
 			case 0:
 				delete(table, k)
-				got.set(path, nil)
+				got.set(path, nil, AnyForm)
 			case 1:
 				table[k] = step
-				got.set(path, step)
+				got.set(path, step, AnyForm)
 			default:
 				table[k] = referenceTable{}
-				got.set(path, map[string]any{})
+				got.set(path, map[string]any{}, AnyForm)
 			}
 			if !sameTables(got.root, want.decoded()) {
 				t.Fatalf("seed %d, step %d: %#v, want %#v", seed, step, got.root, want.decoded())

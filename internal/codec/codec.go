@@ -2,7 +2,7 @@
 // decoding must be bounded: log entries, calls, results, dumps and both wire protocols.
 //
 // The encoder appends to a byte slice and always uses the shortest form, so equal values
-// have equal encodings. Numbers that are exactly representable as an int64 are written as
+// have equal encodings; form.go has the one exception. Numbers that are exactly representable as an int64 are written as
 // integers, and all others as float64. -0 becomes 0, and every NaN becomes one canonical
 // NaN. 32-bit floats, extensions and timestamps are never written, and the decoder rejects
 // them.

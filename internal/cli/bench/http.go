@@ -27,7 +27,7 @@ func callLine(o Options) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return jsonvalue.AppendExact(nil, call, nil)
+	return jsonvalue.AppendExact(nil, call)
 }
 
 // post sends batches of Pipeline calls over HTTP until the run ends. Each call is recorded

@@ -151,7 +151,7 @@ func (x *Export) cellOf(value []byte) (string, error) {
 			return quote(x.inert(text)), nil
 		}
 	}
-	text, err := jsonvalue.AppendExact(nil, value, nil)
+	text, err := jsonvalue.AppendExact(nil, value)
 	return quote(string(text)), err
 }
 

@@ -22,7 +22,7 @@ func readRows(file io.Reader, o Options) string {
 	for err == nil {
 		var row Row
 		if row, err = rows(); err == nil {
-			text, _ := jsonvalue.AppendExact(nil, row.Args, nil)
+			text, _ := jsonvalue.AppendExact(nil, row.Args)
 			got = append(got, string(text))
 		}
 	}

@@ -21,6 +21,7 @@ type jsonLine struct {
 	Path   []json.RawMessage `json:"path,omitzero"`
 	Value  json.RawMessage   `json:"value,omitzero"` // null if the path has no value
 	Values []json.RawMessage `json:"values,omitzero"`
+	Form   string            `json:"form,omitzero"` // see client.Change
 	More   bool              `json:"more,omitzero"` // more changes from the same call follow
 
 	// For the kind "failed": the error that a live query raised. Value is what it passed to error().
@@ -48,6 +49,7 @@ func jsonLines(o client.WatchOptions, e client.WatchEvent) (lines []jsonLine, er
 	line.Object = o.Object
 	for i, c := range shell.EventChanges(e) {
 		l := line
+		l.Form = c.Form.String()
 		l.More = i < len(e.Changes)-1
 		if l.Path, err = jsonList(slices.Concat(o.Path, c.Path)); err != nil {
 			return nil, err

@@ -15,6 +15,15 @@ func (s Signature) Param(i int) Field {
 	return Field{}
 }
 
+// MayBeNil reports whether a parameter, a result or a field may be nil or absent.
+func (types Types) MayBeNil(f Field) bool {
+	t := types.Resolve(f.Type)
+	if t.Kind == Union && slices.ContainsFunc(t.Of, func(o Type) bool { return o.Kind == Nil }) {
+		return true
+	}
+	return f.Optional || t.Kind == Any || t.Kind == Nil
+}
+
 // Only reports whether every non-nil value of t has the given kind, String or Number.
 // Callers that receive untyped text use it to distinguish 12345 from "12345".
 func (types Types) Only(t Type, kind Kind) bool {

@@ -8,9 +8,8 @@ import (
 	"slices"
 
 	"github.com/syncsh/syncsh/client"
-	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
-	"github.com/syncsh/syncsh/internal/jsonvalue"
+	"github.com/syncsh/syncsh/internal/lua/shape"
 	"github.com/syncsh/syncsh/internal/server/watch"
 	"github.com/syncsh/syncsh/internal/wire"
 )
@@ -31,8 +30,8 @@ type liveQuery struct {
 	segments []string // URL path segments, instead of body
 
 	d          *description
-	returns    returned
-	usesParams bool // the arguments depend on d
+	declared   shape.Results // empty unless the current result depends on it
+	usesParams bool          // the arguments depend on d
 	// invalid says why the request does not fit d. The watch then runs only for its progress,
 	// and the client is sent this error in place of its results.
 	invalid error
@@ -141,7 +140,6 @@ func (st *stream) bind(c *call, d *description) {
 		q.invalid = badArgument("%s:%s changes the state: only a query can be live", c.object, c.method)
 	default:
 		q.invalid = nil
-		q.returns = j.returns
 		st.spec.Args = encoded(c.args...)
 	}
 }
@@ -216,11 +214,11 @@ func (st *stream) result(u *watch.Update) ([]byte, error) {
 			return st.failed(u.Index, err), nil
 		}
 		r := new(record).raw(`{"kind":"result","index":`).number(u.Index).raw(`,"values":[`)
-		for i, value := range elements(res.Values) {
+		for i, value := range elements(shape.Apply(res.Values, &st.live.declared)) {
 			if i > 0 {
 				r.raw(",")
 			}
-			if r.b, err = appendValue(r.b, value, st.live.returns.shape(i), st.o.exact); err != nil {
+			if r.b, err = appendValue(r.b, value, st.o.exact); err != nil {
 				return nil, err
 			}
 		}
@@ -246,22 +244,18 @@ func lastIndex(updates []*watch.Update) (index uint64) {
 	return index
 }
 
-// reshape refreshes the result annotations if they could affect the JSON encoding of res. It
+// reshape looks up the result annotations if they could affect the JSON encoding of res. It
 // returns false if they are needed but can't be read.
 func (st *stream) reshape(res client.Result) bool {
-	q, r := st.live, codec.NewReader(res.Values)
-	for range r.Len() {
-		if !jsonvalue.DependsOnShape(&r, st.o.exact) {
-			continue
-		}
-		d := st.describeAt(res.Index)
-		if _, declared, err := d.method(st.spec.Method); err == nil {
-			q.returns.fields, q.returns.types = declared.Returns, d.types()
-		}
-		if !q.usesParams && d.exists() { // otherwise q.d stays the description that the arguments came from
-			q.d = d
-		}
-		return d.confirmed.Load() >= res.Index
+	q := st.live
+	q.declared = shape.Results{}
+	if !dependOnShape(res.Values, st.o.exact) {
+		return true
 	}
-	return true
+	d := st.describeAt(res.Index)
+	q.declared = d.results(st.spec.Method)
+	if !q.usesParams && d.exists() { // otherwise q.d stays the description that the arguments came from
+		q.d = d
+	}
+	return d.confirmed.Load() >= res.Index
 }

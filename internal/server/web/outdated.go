@@ -5,7 +5,7 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/codec"
-	"github.com/syncsh/syncsh/internal/jsonvalue"
+	"github.com/syncsh/syncsh/internal/lua/shape"
 )
 
 // Calls are prepared from a cached description, which a deploy through any node can make
@@ -18,7 +18,8 @@ import (
 //   - A replicated call's parameter names can't be checked afterwards, so a call with named
 //     arguments reads the description first.
 //   - Result annotations are looked up at the call's index if they could affect the
-//     response.
+//     response. The node has applied them already, unless it runs the previous release, or
+//     they name a type of an unrelated script.
 
 // localMode returns the mode in which to read the local replica for a request in the given mode.
 //
@@ -65,23 +66,52 @@ func (d *description) confirm(index uint64) {
 	}
 }
 
-// reshape refreshes j's result annotations if they could affect the JSON encoding of res.
+// reshape looks up j's result annotations if they could affect the JSON encoding of res.
 func (a *account) reshape(ctx context.Context, j *job, res client.Result) {
-	if j.d == nil {
+	if j.d == nil || !dependOnShape(res.Values, j.returns.exact) {
 		return
 	}
-	r := codec.NewReader(res.Values)
-	for range r.Len() {
-		if !jsonvalue.DependsOnShape(&r, j.returns.exact) {
+	d := a.describeJobAt(ctx, j, res.Index)
+	j.returns.declared = d.results(j.method)
+	if d.confirmed.Load() < res.Index {
+		j.warn("the method's annotations could not be read; if a deploy has just changed them, an empty table may have the wrong form")
+	}
+}
+
+// results returns the shape of a method's results, which is empty if the method is unknown.
+func (d *description) results(method string) shape.Results {
+	_, declared, err := d.method(method)
+	if err != nil {
+		return shape.Results{}
+	}
+	return shape.Results{Returns: declared.Returns, Types: d.types()}
+}
+
+// dependOnShape reports whether annotations could change how a result's values are written. In the plain form,
+// lists are left as the node has sent them, since looking up the annotations would slow down many calls.
+func dependOnShape(values []byte, exact bool) bool {
+	r := codec.NewReader(values)
+	return anyDependsOnShape(&r, r.Len(), exact)
+}
+
+// anyDependsOnShape is dependOnShape for the next n values of r. If it returns false, r has advanced past them.
+func anyDependsOnShape(r *codec.Reader, n int, exact bool) bool {
+	for range n {
+		inner := 0
+		switch kind := r.Peek(); {
+		case kind == codec.KindArray && exact, kind == codec.KindMap && r.IsSequence():
+			return true
+		case kind == codec.KindArray:
+			inner = r.Len()
+		case kind == codec.KindMap:
+			inner = 2 * r.MapLen()
+		default:
+			r.Raw()
 			continue
 		}
-		d := a.describeJobAt(ctx, j, res.Index)
-		if _, declared, err := d.method(j.method); err == nil {
-			j.returns.fields, j.returns.types = declared.Returns, d.types()
+		if inner == 0 || anyDependsOnShape(r, inner, exact) {
+			return true
 		}
-		if d.confirmed.Load() < res.Index {
-			j.warn("the method's annotations could not be read; if a deploy has just changed them, an empty table may have the wrong form")
-		}
-		return
 	}
+	return false
 }

@@ -267,7 +267,7 @@ func updateOf(e client.WatchEvent) *watch.Update {
 		u.Event = &wire.Event{Index: e.Index, Seq: e.Event.Seq, Object: e.Event.Object, Topic: e.Event.Topic, Values: encoded(e.Event.Values...)}
 	}
 	for _, c := range e.Changes {
-		change := wire.Change{Path: encoded(c.Path...)}
+		change := wire.Change{Path: encoded(c.Path...), Form: c.Form}
 		if !c.Removed {
 			change.Value = encoded(c.Value)[1:]
 		}

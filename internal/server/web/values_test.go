@@ -79,8 +79,8 @@ func TestExactForm(t *testing.T) {
 		{"any", `{"$bytes":"YQ=="}`, `["a"]`, `would come back as a string`},
 		{"any", `{"$map":[]}`, `[{}]`, `would come back as an object`},
 		{"keyed", `{"$map":[]}`, `[{}]`, `[{"$map":[]}]`},
-		{"keyed", `{"$map":[[1,[]]]}`, `[[[]]]`, `[{"$map":[[1,[]]]}]`},
-		{"either", `{"taken":["ann"]}`, `[{"taken":["ann"]}]`, `[{"taken":{"$map":[[1,"ann"]]}}]`},
+		{"keyed", `{"$map":[[1,[]]]}`, `[{"1":[]}]`, `[{"$map":[[1,[]]]}]`},
+		{"either", `{"taken":["ann"]}`, `[{"taken":{"1":"ann"}}]`, `[{"taken":{"$map":[[1,"ann"]]}}]`},
 		{"raise", `{"$map":[[7,1]]}`, `"value":{"7":1}`, `"value":{"$map":[[7,1]]}`},
 	} {
 		what, body := "POST /v1/call/e/"+c.method, "["+c.arg+"]"

@@ -6,5 +6,6 @@
 // A [Compiler] turns annotations into a [Type]. A [Checker] then checks each commit: [Checker.Writes] goes through its
 // undo log, and [Checker.Scan] through data whose type has changed.
 //
-// What this package accepts, its messages and its charges are part of the machine version.
+// What this package accepts, its messages and its charges are part of the machine version. The forms that readers
+// get (forms.go) are not.
 package schema

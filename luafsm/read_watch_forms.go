@@ -1,0 +1,76 @@
+package luafsm
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/luafsm/internal/schema"
+	"github.com/syncsh/syncsh/raft"
+	lua "github.com/yuin/gopher-lua"
+)
+
+// A declared is what an object's schema says about a place in its state.
+type declared struct {
+	as *schema.Type // the type of the place, or nil
+	in codec.Form   // the form of the table that has it
+}
+
+// declaredAt returns what the code in effect declares for a path, which starts with an object's name.
+func (w *watches) declaredAt(path []lua.LValue) declared {
+	object := path[0].String()
+	at := declared{as: w.m.code.schemaOf(w.m.roots.named(object))}
+	if at.as == nil {
+		return at
+	}
+	value := w.m.store.Root().GetString(nil, object)
+	for i := 1; i < len(path); i++ {
+		if i > 1 {
+			value = fieldOf(value, path[i-1])
+		}
+		table := at.as.Of(nil, value)
+		at = declared{table.At(path[i]), table.Form()}
+	}
+	return at
+}
+
+// hint returns Change.Form for a change of the place to a value.
+func (d declared) hint(value lua.LValue) codec.Form {
+	if d.in == codec.KeyedForm || (d.in == codec.ListForm && value == lua.LNil) {
+		return d.in
+	}
+	return codec.AnyForm
+}
+
+// redeclared reports each watched table anew whose forms a deploy may have changed, given what preceded the deploy.
+// That replaces the deploy's own changes, which have the old forms.
+func (m *Machine) redeclared(old deployment) {
+	w := m.watches
+	if w == nil || m.current.dry {
+		return
+	}
+	anew := map[*Watch]bool{}
+	earlier := len(w.changes)
+	var visit func(p *place, value lua.LValue, now, was *schema.Type)
+	visit = func(p *place, value lua.LValue, now, was *schema.Type) {
+		if value.Type() != lua.LTUserData || now == was {
+			return
+		}
+		if p.watch != nil && !schema.SameForms(now, was) {
+			anew[p.watch] = true
+			w.report(p.watch, nil, value, declared{as: now})
+		}
+		for _, sub := range p.children() {
+			visit(sub, fieldOf(value, sub.key), now.Of(nil, value).At(sub.key), was.Of(nil, value).At(sub.key))
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(w.objects)) {
+		if w.Wants(name) {
+			visit(w.objects[name], m.store.Root().GetString(nil, name), m.code.schemaOf(m.roots.named(name)), old.code.schemaOf(old.roots.named(name)))
+		}
+	}
+	if len(anew) > 0 {
+		kept := slices.DeleteFunc(w.changes[:earlier], func(c Change) bool { return anew[c.Watch] && c.Index == raft.Index(m.current.index) })
+		w.changes = append(kept, w.changes[earlier:]...)
+	}
+}
