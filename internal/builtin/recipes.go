@@ -1,6 +1,7 @@
 package builtin
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/syncsh/syncsh/internal/command"
@@ -47,6 +48,21 @@ func Offers(o command.Object, recipe Recipe) bool {
 	return slices.ContainsFunc(objects, func(row Object) bool {
 		return row.Recipe == recipe && !slices.ContainsFunc(row.RecipeNeeds, lacks)
 	})
+}
+
+// Verdicts returns Object.Verdicts for a built-in object, or a copy of one under any name.
+func Verdicts(o command.Object) []string {
+	has := Methods(func(name string) bool {
+		_, ok := o.Method(name)
+		return ok
+	})
+	verdicts := slices.Clone(Recognize(cmp.Or(o.Prototype, o.Name), has).Verdicts)
+	for _, row := range objects {
+		if has.all(row.Methods.Original) {
+			verdicts = append(verdicts, row.Verdicts...)
+		}
+	}
+	return verdicts
 }
 
 // A Gained is a method that was released without its last parameter. Go has no optional parameters, so a

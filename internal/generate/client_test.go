@@ -92,7 +92,7 @@ func TestClients(t *testing.T) {
 	if !strings.Contains(string(clients["py"]), "class Any_:") {
 		t.Error("py: no class Any_")
 	}
-	for _, test := range []string{"const [token] = await x.try_acquire(...); if (token !== null)", "const [allowed] = await x.allow(...); if (allowed)"} {
+	for _, test := range []string{"const [token] = await x.try_acquire_results(...); if (token !== null)", "const [allowed] = await x.allow_results(...); if (allowed)"} {
 		if !strings.Contains(string(clients["ts"]), test) {
 			t.Errorf("ts: no doc comment with %s", test)
 		}

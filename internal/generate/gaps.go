@@ -1,7 +1,6 @@
 package generate
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 
@@ -15,33 +14,12 @@ import (
 
 // typesWithGaps returns the classes and aliases, of which it widens those that the objects' results use.
 func typesWithGaps(objects []command.Object, signatures *signature.Signatures) signature.Types {
-	types := maps.Clone(signatures.Types)
-	var pending []signature.Type
-	visited := map[string]bool{} // prototypes, each of which may have many instances
-	for _, o := range objects {
-		prototype := cmp.Or(o.Prototype, o.Name)
-		if visited[prototype] {
-			continue
-		}
-		visited[prototype] = true
-		for _, m := range methods(o) {
-			pending = append(pending, signature.Type{Fields: signatures.Of(o.Name, m).Returns})
-		}
-	}
-	seen := map[string]bool{}
-	for ; len(pending) > 0; pending = pending[1:] {
-		t := pending[0]
-		if declared, ok := signatures.Types[t.Text]; ok && t.Kind == signature.Named && !seen[t.Text] {
-			seen[t.Text] = true
+	types := signature.Types{}
+	maps.Copy(types, signatures.Types)
+	results := func(s signature.Signature) []signature.Field { return s.Returns }
+	for t := range usedTypes(objects, signatures, signatures.Types, results) {
+		if declared, ok := signatures.Types[t.Text]; ok && t.Kind == signature.Named {
 			types[t.Text] = withGaps(declared, signatures.Types)
-			pending = append(pending, declared)
-		}
-		if t.Kind == signature.Named && t.Exact != nil { // an instance of a generic type
-			pending = append(pending, *t.Exact)
-		}
-		pending = append(pending, t.Of...)
-		for _, f := range t.Fields {
-			pending = append(pending, f.Type)
 		}
 	}
 	return types

@@ -377,7 +377,7 @@ func (g *goFile) argument(name, typ string, f signature.Field) string {
 		return name + ".Seconds()"
 	case typ == "*time.Duration":
 		return "syncshSeconds(" + name + ")"
-	case mayBeNil(f, g.types) && goNilable(typ) && typ != "any":
+	case g.types.MayBeNil(f) && goNilable(typ) && typ != "any":
 		return fmt.Sprintf("syncshOptional(%s == nil, %[1]s)", name)
 	}
 	return name
@@ -397,7 +397,7 @@ func (g *goFile) fieldType(f signature.Field) string {
 	if typ == "float64" && (alias == "seconds" || (command.NamesSeconds(f.Name) && !slices.Contains(otherUnits, strings.ToLower(alias)))) {
 		typ = "time.Duration"
 	}
-	if mayBeNil(f, g.types) && !goNilable(typ) {
+	if g.types.MayBeNil(f) && !goNilable(typ) {
 		return "*" + typ
 	}
 	return typ
@@ -493,7 +493,7 @@ func (g *goFile) structOf(record signature.Type) string {
 		if strings.TrimPrefix(typ, "*") == "time.Duration" {
 			tag += ",seconds"
 		}
-		if mayBeNil(f, g.types) && goNilable(typ) && typ != "any" { // encode a nil value as absent, not as empty
+		if g.types.MayBeNil(f) && goNilable(typ) && typ != "any" { // encode a nil value as absent, not as empty
 			tag += ",omitempty"
 		}
 		if tag == "-" { // alone, it would exclude the field

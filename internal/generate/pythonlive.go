@@ -24,7 +24,7 @@ func pyLiveMember(class string, methods []method) string {
 	if len(pyQueries(methods)) == 0 {
 		return ""
 	}
-	return fmt.Sprintf(pyLive, pyMember("live", methods), class)
+	return fmt.Sprintf(pyLive, freeMember("live", methods), class)
 }
 
 // pyLiveClass writes the class that the accessor returns. It serves the blocking and the async

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"regexp"
-	"slices"
 
 	"github.com/syncsh/syncsh/internal/lua/signature"
 )
@@ -78,12 +77,12 @@ var notInSchemaName = regexp.MustCompile(`[^\w.-]`)
 func reference(name string) Schema { return Schema{"$ref": "#/components/schemas/" + name} }
 
 // numberKeys describes a table whose keys are numbers.
-const numberKeys = "A table with numbers as keys. A response has an array if they are 1 to n, and otherwise an object. " +
+const numberKeys = "A table with numbers as keys. A response has an object. " +
 	"In a request, an object's keys are strings, so send an array or $map."
 
 // mapSchema returns the schema of a table with arbitrary keys. Such a table is written as
-// an array if its keys are 1..n, and as a $map object if two keys have the same string
-// form, like 1 and "1". A request needs $map for any other table whose keys are not strings.
+// a $map object if two keys have the same string form, like 1 and "1". A request needs
+// $map if the keys are neither strings nor 1..n.
 func mapSchema(t signature.Type, types signature.Types) Schema {
 	value := SchemaOf(t.Of[1], types)
 	switch types.Resolve(t.Of[0]).Kind {
@@ -109,7 +108,7 @@ func record(fields []signature.Field, types signature.Types, schemaOf dialect) S
 			p["description"] = f.Doc
 		}
 		properties[f.Name] = p
-		if !mayBeNil(f, types) {
+		if !types.MayBeNil(f) {
 			required = append(required, f.Name)
 		}
 	}
@@ -120,15 +119,6 @@ func record(fields []signature.Field, types signature.Types, schemaOf dialect) S
 		s["required"] = required
 	}
 	return s
-}
-
-// mayBeNil reports whether a field may be absent.
-func mayBeNil(f signature.Field, types signature.Types) bool {
-	t := types.Resolve(f.Type)
-	if t.Kind == signature.Union && slices.ContainsFunc(t.Of, func(o signature.Type) bool { return o.Kind == signature.Nil }) {
-		return true
-	}
-	return f.Optional || t.Kind == signature.Any || t.Kind == signature.Nil
 }
 
 // nullable returns the schema of f as a list element, where nil appears as null.

@@ -14,7 +14,7 @@ async function failing(call: Promise<unknown>) {
 
 const values = await Promise.all(Array.from({ length: 3000 }, () => counter.inc()));
 console.log("different values:", new Set(values).size);
-console.log(await lock.try_acquire("door", "ann", 60).then(([, holder]) => holder === null), (await lock.try_acquire("door", "ben", 60))[1]);
+console.log(await lock.try_acquire_results("door", "ann", 60).then(([, holder]) => holder === null), (await lock.try_acquire_results("door", "ben", 60))[1]);
 const same: boolean[] = [];
 for (const value of [
   true, 1.5, -Infinity, NaN, new Uint8Array([0, 255]), [{ a: [1, 2] }], 'é\u2028"\\',
