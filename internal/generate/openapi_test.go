@@ -25,7 +25,7 @@ const paintScript = `
 ---@field next? Wall
 ---@field sizes table<integer, number>
 ---@field [string] any
-local Paint = object "paint"
+local Paint = object("paint", {strict = false})
 function Paint:init() end
 --- Paints.
 ---@param wall Wall # which one

@@ -2,11 +2,13 @@ package doctor
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/api"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/lint"
 	"github.com/syncsh/syncsh/internal/wire"
 	"github.com/syncsh/syncsh/luafsm"
 )
@@ -16,25 +18,39 @@ func scriptRules(ctx context.Context, c *client.Client, s *client.Status) []Chec
 	if s.Machine < luafsm.MachineVersion || s.Health != client.Healthy { // the query could time out, and doctor fails anyway
 		return nil
 	}
-	rules, err := api.Rules(func(q []byte) (command.Result, error) { return c.Exec(ctx, wire.OpQuery, client.Linearizable, q) })
+	query := func(q []byte) (command.Result, error) { return c.Exec(ctx, wire.OpQuery, client.Linearizable, q) }
+	rules, err := api.Rules(query)
+	catalog := new(api.Catalog)
+	if slices.ContainsFunc(rules, lacksSavepoints) { // the sources may be large
+		catalog, err = api.ReadCatalog(query)
+	}
 	if err != nil {
 		return []Check{{"rules", "", Skip, "could not list the rules of the scripts: " + err.Error(), "run 'syncsh doctor' again"}}
 	}
-	return outdatedRules(rules)
+	return outdatedRules(rules, catalog.Scripts)
 }
 
+// savepointsVersion is the first machine version under whose rules pcall is a savepoint.
+const savepointsVersion = 15
+
+func lacksSavepoints(r command.Rules) bool { return r.Version < savepointsVersion }
+
 // outdatedRules warns of each script that is less safe than it would be under the current rules.
-func outdatedRules(rules []command.Rules) (checks []Check) {
+func outdatedRules(rules []command.Rules, sources []command.Script) (checks []Check) {
 	for _, r := range rules {
-		var unenforced []string
+		var effects []string
 		for _, p := range r.Prototypes {
 			if p.Unenforced {
-				unenforced = append(unenforced, p.Object)
+				effects = append(effects, "the annotations of "+p.Object+" are not enforced")
 			}
 		}
-		if len(unenforced) > 0 {
-			seen := "it keeps the rules of an earlier release, so the annotations of " + strings.Join(unenforced, ", ") + " are not enforced"
-			checks = append(checks, Check{"rules", r.Script, Warn, seen, "deploy it again, even unchanged; 'syncsh rehearse' shows which recent calls would then fail"})
+		hasPcall := func(s command.Script) bool { return s.Name == r.Script && lint.HasReplicatedPcall(s) }
+		if lacksSavepoints(r) && slices.ContainsFunc(sources, hasPcall) {
+			effects = append(effects, "pcall keeps the writes of a function that fails")
+		}
+		if len(effects) > 0 {
+			checks = append(checks, Check{"rules", r.Script, Warn, "it keeps the rules of an earlier release: " + strings.Join(effects, "; "),
+				"deploy it again, even unchanged; 'syncsh rehearse' shows how recent calls would then differ"})
 		}
 	}
 	return checks

@@ -24,6 +24,11 @@ func changedPcalls(t *luafsm.Trial, cache scriptCache) (found []diag.Diagnostic)
 	return found
 }
 
+// HasReplicatedPcall reports whether a script uses pcall or xpcall where a replicated call may run it.
+func HasReplicatedPcall(s command.Script) bool {
+	return len(replicatedPcalls(scriptCache{}.source(s))) > 0
+}
+
 // replicatedPcalls returns a script's uses of pcall and xpcall that may run in a replicated call. src may be nil.
 func replicatedPcalls(src *luafsm.Source) (uses []reference) {
 	if src == nil {

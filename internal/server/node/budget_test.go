@@ -23,7 +23,7 @@ import (
 
 const rows = `local R = object "rows"
 function R:init() self.list = {} end
-function R.replicated:fill(n) for i = 1, n do self.list[i] = ("x"):rep(100000 + index()) end end
+function R.replicated:fill(n, padding) for i = 1, n do self.list[i] = ("x"):rep(100000 + index()) end end
 function R.query:count() return #self.list end
 function R.query:copy() local t = {} for i, row in ipairs(self.list) do t[i] = row .. i end return #t end`
 

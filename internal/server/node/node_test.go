@@ -30,7 +30,7 @@ func TestMain(m *testing.M) {
 
 const counter = `local Counter = object "counter"
 function Counter:init() self.value = 0 end
-function Counter.replicated:inc(by) self.value = self.value + (by or 1) return self.value end
+function Counter.replicated:inc(by, padding) self.value = self.value + (by or 1) return self.value end
 function Counter.query:get() return self.value end
 `
 

@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/server/replica"
 	"github.com/syncsh/syncsh/internal/test/memnet"
 	"github.com/syncsh/syncsh/internal/wire"
@@ -68,7 +67,7 @@ func TestBacklogIsNoSilence(t *testing.T) {
 		}
 		before := bulkConn()
 		largeCall := func() {
-			if _, err := cl.Call(t.Context(), "counter", "inc", strings.Repeat("x", 100_000)); client.CodeOf(err) != client.CodeBadArgument {
+			if _, err := cl.Call(t.Context(), "counter", "inc", 1, strings.Repeat("x", 100_000)); err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(200 * time.Millisecond)

@@ -118,7 +118,7 @@ func TestDescriptionsAreCounted(t *testing.T) {
 	const queues = 1000
 	s := newQueuesSite(t, node.Config{}, queues)
 	// These annotations take many times the size of their text once they are parsed.
-	s.deploySource("dense.lua", `local D = object "jobs_dense"`+"\n"+batchOf(300, "---@param x {a:A,b:B[],c:{d:D}}\nfunction D.query:m%d(x) end"))
+	s.deploySource("dense.lua", `local D = object("jobs_dense", {strict = false})`+"\n"+batchOf(300, "---@param x {a:A,b:B[],c:{d:D}}\nfunction D.query:m%d(x) end"))
 	server := s.newServerAs("worker", "call:jobs_*")
 	held := server.descriptions.held
 	forget := func(accounts ...*account) error {

@@ -39,7 +39,7 @@ local function step(self, i)
 end
 
 function T:migrate(_, i)
-  if config.stepwise then return step(self, i or 1), config.pay_at == 1 and "a reason" or nil end
+  if config.stepwise then return step(self, i or 1) end
   i = 1
   repeat i = step(self, i) until not i
 end
