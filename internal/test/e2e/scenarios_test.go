@@ -39,7 +39,7 @@ var scenarios = map[string]func(s *scenario){
 		s.expect(`null`, "connect", s.nodeAddr, longTimeout)
 		s.expect(`null`, "create", s.name, "counter")
 		s.expect(`5`, "call", s.name, "inc", 5)
-		s.expect(`error script false`, "call", s.name, "inc", "x")
+		s.expect(`error bad_argument false`, "call", s.name, "inc", "x")
 		s.expect(`error not_found false`, "create", s.name+"2", "nothing")
 		s.expect(`null`, "drop", s.name)
 		s.expect(`error not_found false`, "call", s.name, "inc")
