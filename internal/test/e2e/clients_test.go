@@ -245,7 +245,7 @@ const edges = `different values: 3000
 true ann
 true true true true true true true true true true
 true else 1
-script not kv:set(key): key must be a string, number or boolean, not table
+bad_argument not kv:set: key: expected string|number|boolean, got table
 not_found not no method 'nothing' in counter; it has add, get, inc, set, sub
 bad_argument not counter:inc changes the state: read=linearizable applies only to queries
 not_found not no object "nothing"

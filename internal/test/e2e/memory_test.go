@@ -92,7 +92,7 @@ function H.replicated:update_packed(batch)
   for _, record in pairs(self.notes[batch]) do record.a = ("%26d"):format(index()) end
 end
 function H.replicated:inc() self.count = self.count + 1 return self.count end
-function H.replicated:ignore() end
+function H.replicated:ignore(padding) end
 function H.replicated:announce() self.news[1] = ("n"):rep(500000 + index() % 1000) end
 function H.replicated:tell() for i = 1, 10 do emit("t", ("e"):rep(60000)) end end
 function H.replicated:resize(n) self.width = n end

@@ -1,5 +1,5 @@
 -- A queue and a lock that refuse the calls with which the helpers finish.
-local Jobs = object "jobs"
+local Jobs = object("jobs", {strict = false})
 
 ---@private
 function Jobs.query:peek() return 1 end

@@ -50,7 +50,7 @@ with contextlib.redirect_stderr(Stderr()):
     warned.wait()
 
 with cluster:
-    with cluster.live("counter", "get", 1), Kv(cluster).live.get("none", {"max_staleness": 5}), cluster.mirror("counter", "get"):
+    with Kv(cluster).live.get("none", {"max_staleness": 5}), cluster.mirror("counter", "get"):
         assert logged.empty()
     with Lock(cluster, "door").hold("front"):
         pass
