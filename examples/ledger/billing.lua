@@ -7,7 +7,7 @@
 ---
 --- Changes are O(log n). A statement has the last 100 lines; how many customers and
 --- keys there may be is up to the ledger.
-local Billing = object("billing", {strict = true})
+local Billing = object "billing"
 
 ---@class billing.Line
 ---@field text string

@@ -1,5 +1,5 @@
 --- Payments that a worker submits to an outside provider.
-local Payments = object("payments", {strict = true})
+local Payments = object "payments"
 object("outbox", "queue")
 
 local collect_seconds = 60 -- how often dead letters are collected
