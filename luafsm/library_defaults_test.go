@@ -105,7 +105,7 @@ func TestClientsSurplusArgumentIsRefused(t *testing.T) {
 
 // Other methods' calls are not checked against the annotations, so they can pass an infinity. nan would stay for ever.
 func TestCounterNeverBecomesNaN(t *testing.T) {
-	r := libraryRig(t, "counter", `counter:set(1 / 0) pcall(counter.sub, counter, 1 / 0) pcall(counter.add, counter, -1 / 0)`, "counter:get() == 1 / 0")
+	r := libraryRig(t, "counter", `counter:set(1 / 0) pcall(counter.sub, counter, 1 / 0) pcall(counter.inc, counter, -1 / 0)`, "counter:get() == 1 / 0")
 	r.expect("the counter is still infinite", r.read(), "true")
 }
 

@@ -152,7 +152,7 @@ func (c *cluster) buildContenders(dir string) map[string][]string {
 		"testdata/contender/syncsh.go":    filepath.Join(dir, "syncsh.go"),
 	}
 	for file, changes := range map[string][]string{
-		"../../../client/waiter.go": {"blindPoll = 500 * time.Millisecond", "blindPoll = time.Hour", "pause := w.interval", "pause := time.Hour"},
+		"../../../client/waiter.go": {"pause := w.interval", "pause := time.Hour"},
 		"../../cli/shell/watchwait.go": {
 			"signalWaitMax = 5 * time.Second", "signalWaitMax = time.Hour", "min(max(2*n.pause, lookMin), lookMax)", "time.Hour",
 		},

@@ -52,6 +52,7 @@ expect("jobs:ack failed");
 
 // A job that is failed with an invalid delay is not acknowledged.
 const queue = new Queue(cluster), retried = new AbortController();
+await queue.configure({ backoff: 0 });
 await queue.put("a");
 await queue.consume((job) => (retried.abort(), assert.rejects(job.fail(NaN), RangeError)), { delay: 0, signal: retried.signal });
 assert.equal(await queue.empty(), false);

@@ -84,7 +84,7 @@ class Transfer(unittest.TestCase):
         return stopped.exception.code
 
     def test_a_killed_move_continues(self):
-        items = 10_100  # more than a queue's default capacity
+        items = 10_100
         subprocess.run([sys.executable, EXAMPLE / "shop.py", "old", OLD_ADDR, str(items)], check=True)
         move = [EXAMPLE / "move.py", "old", OLD_ADDR]
         screen, terminal = pty.openpty()
