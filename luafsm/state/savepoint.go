@@ -134,7 +134,11 @@ func (t *Table) isCovered() bool { return t.inState || t.isPending() }
 
 // addPending notes that v has been stored.
 func (s *Store) addPending(v lua.LValue) {
-	if t, ok := TableOf(v); ok && t.Store() == s && !t.isCovered() && !t.is(frozen) && !s.savepoints.paused {
+	t, isTable := TableOf(v)
+	if !isTable || s.savepoints.paused {
+		return
+	}
+	if writable := t.Store() == s && !t.is(frozen); writable && !t.isCovered() {
 		t.use |= pending
 		s.savepoints.pending = append(s.savepoints.pending, t)
 	}
