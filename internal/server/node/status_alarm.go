@@ -36,6 +36,7 @@ var conditions = []struct {
 	{wire.AlarmMigrationHalted, (*loop).haltedMigrations},
 	{wire.AlarmSchemaSuspended, (*loop).suspendedSchemas},
 	{wire.AlarmStateQuota, (*loop).nearQuota},
+	{wire.AlarmTimerFailed, (*loop).stuckTimers},
 	{wire.AlarmTooManyClients, (*loop).refusingClients},
 }
 
@@ -48,6 +49,13 @@ func (l *loop) checkConditions() {
 func (l *loop) haltedMigrations() string {
 	if halted := l.replica.Applied().Halted; halted > 0 {
 		return fmt.Sprintf("objects unavailable after a failed migration step: %d", halted)
+	}
+	return ""
+}
+
+func (l *loop) stuckTimers() string {
+	if stuck := l.replica.Applied().StuckTimers; stuck > 0 {
+		return fmt.Sprintf("timers that have failed, and won't run again by themselves: %d", stuck)
 	}
 	return ""
 }
