@@ -77,7 +77,8 @@
 // time.Time, is a string. MarshalJSON is never called, and a type that is no struct is sent
 // as its underlying type.
 //
-// A time.Duration is sent and scanned as nanoseconds, but the built-in objects use seconds.
+// A time.Duration in a struct is sent and scanned as nanoseconds, but the built-in objects use seconds.
+// It is refused as an argument and inside an any, where nothing declares its unit.
 // Pass d.Seconds() and scan into a float64, tag the field `syncsh:"ttl,seconds"`, or use the
 // typed wrappers that "syncsh generate go" writes.
 //
