@@ -592,6 +592,11 @@ func TestQueuesAreReportedAsJobs(t *testing.T) {
 			bad := s.exec(fmt.Sprintf(`local q = %s q:put({to = "ann"}) q:get() q:add(5, {delay = 100})`, name))
 			s.expectText(s.textOf(s.accepting(bad)),
 				`, ready: {to = "ann"}`, ", delayed: 5", `, removed: "old"`, "!"+name+".", "!--amend")
+
+			s.call(name+":get")
+			s.call(name+":put", "flaky")
+			failed := s.exec(fmt.Sprintf(`%s:fail(%[1]s:reserve().receipt, 100)`, name))
+			s.expectText(s.textOf(s.accepting(failed)), `, reserved: "flaky"`, "!removed")
 		}}})
 	}
 }

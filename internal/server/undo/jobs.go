@@ -22,7 +22,7 @@ type Job struct {
 }
 
 // jobStates has the state of the jobs in each field of a queue.
-var jobStates = map[string]string{"ready": "ready", "later": "delayed", "taken": "reserved", "dead": "dead"}
+var jobStates = map[string]string{"ready": "ready", "later": "delayed", "taken": "reserved", "retries": "reserved", "dead": "dead"}
 
 // IsQueue reports whether an object is a built-in queue or pqueue.
 func (r *Replay) IsQueue(object string) bool { return r.builtIn(object).Holds == builtin.Jobs }
