@@ -37,17 +37,18 @@ func (x *exec) tryCall(nargs int) *raised {
 }
 
 // hasSavepoints reports whether the running pcall or xpcall is a savepoint. That follows the rules of the script
-// that calls it, because an older script may revert a failed function's writes by hand.
+// that calls it, because an older script may revert a failed function's writes by hand. Those can be newer than
+// the machine's: see UnderRules.
 func (x *exec) hasSavepoints() bool {
-	if x.mode != modeReplicated || x.limits.has(quirkNoSavepoints) {
+	interpreter, ok := x.interpreter.(*vm)
+	if x.mode != modeReplicated || !ok {
 		return false
 	}
-	caller := x.interpreter.(*vm).innermost()
-	if caller == nil {
-		return true
+	caller := interpreter.innermost()
+	if caller == nil || (caller.fn.Proto.SourceName == command.ChunkName && x.inChunk()) {
+		return !x.limits.has(quirkNoSavepoints)
 	}
-	script := caller.fn.Proto.SourceName
-	return (script == command.ChunkName && x.inChunk()) || !x.prog.code.rules(script).has(quirkNoSavepoints)
+	return !x.prog.code.rules(caller.fn.Proto.SourceName).has(quirkNoSavepoints)
 }
 
 func (x *exec) beginSavepoint(spoiled bool) {

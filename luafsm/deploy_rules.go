@@ -29,6 +29,7 @@ func (m *Machine) assignRules(next *code, scripts []command.Script) {
 			next.since[s.Name], next.undated[s.Name] = m.restoredRules(s.Name, record)
 		}
 	}
+	m.impose(m.imposed, next, scripts)
 }
 
 // isRollback reports whether a deploy changes any scripts, and returns each of them to its previous source.

@@ -16,7 +16,7 @@ import (
 
 // netChanges merges the changes of each row.
 func (x *exec) netChanges(changes []rowChange) (net []rowChange) {
-	if len(changes) < 2 || x.limits.has(quirkEveryRowChange) {
+	if len(changes) < 2 || (x.limits.has(quirkEveryRowChange) && !x.hasSavepoints()) {
 		return changes
 	}
 	x.must(x.Steps(len(changes)))

@@ -32,7 +32,7 @@ func rehearseMigration(t *testing.T, body string) *Migration {
 local function each(t, f) for k, v in pairs(t) do f(v, k) end end
 function S:migrate() %s end
 object "archive"`, body)
-	final, err := new(Past).migrate(context.Background(), m, []command.Script{{Name: "shop.lua", Source: source}}, nil)
+	final, err := new(Past).migrate(context.Background(), m, []command.Script{{Name: "shop.lua", Source: source}}, nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

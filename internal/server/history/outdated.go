@@ -42,9 +42,10 @@ func (c *outdatedCounter) add(index uint64, then luafsm.Setup) {
 }
 
 func (c *outdatedCounter) changesSince(then luafsm.Setup) (changes []string) {
+	current := unaffected(c.final, then.Rules())
 	for _, script := range then.Scripts() {
 		replaced := slices.ContainsFunc(c.replaced, func(s command.Script) bool { return s.Name == script.Name })
-		if !replaced && !slices.Contains(c.final.Scripts(), script) {
+		if !replaced && !slices.Contains(current, script) {
 			changes = append(changes, script.Name)
 		}
 	}

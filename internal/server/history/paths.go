@@ -29,7 +29,7 @@ func (p *Past) findPaths(ctx context.Context, t *tally, d *Difference) error {
 	}
 	undeployed := is.Publish()
 	defer undeployed.Release()
-	if err := deployNow(is, scripts); err != nil {
+	if err := deployNow(is, scripts, t.rules); err != nil {
 		return err
 	}
 	deployed := is.Publish()

@@ -119,8 +119,8 @@ type firstCall struct {
 	clock int64
 }
 
-// runFirst runs a call on a copy of its original state, directly after the given deploys. It returns
-// nil if the last of them fails at that point.
+// runFirst runs a call on a copy of its original state, directly after the given deploys. All but the last
+// are of deployed scripts. It returns nil if the last one fails at that point.
 func (p *Past) runFirst(ctx context.Context, t *tally, call original, deploys ...[]command.Script) (ran *firstCall, err error) {
 	e := call.entry
 	second, err := p.Copy(call.before)
@@ -135,11 +135,15 @@ func (p *Past) runFirst(ctx context.Context, t *tally, call original, deploys ..
 		return nil, ctx.Err()
 	}
 	var rejected error
-	for _, scripts := range deploys {
+	for i, scripts := range deploys {
+		rules := t.rules
+		if i < len(deploys)-1 {
+			rules = t.outdated.final.Rules()
+		}
 		if scripts, err = t.withRetired(ctx, second, scripts); err != nil {
 			return nil, err
 		}
-		rejected = deployWhole(ctx, second, scripts)
+		rejected = deployWhole(ctx, second, scripts, rules)
 	}
 	if rejected != nil {
 		return nil, ctx.Err()

@@ -16,8 +16,8 @@ import (
 // A project's directory holds mostly scripts that are already deployed. This file keeps their own
 // history from deciding the verdict on the edited ones.
 
-// editedScripts returns the names of the given scripts that are not deployed, and of those that
-// require them. after is the code once they are.
+// editedScripts returns the names of the given scripts that are not deployed, or get other rules, and of
+// those that require them. after is the code once they are.
 func editedScripts(given, deployed, after []command.Script) map[string]bool {
 	edited := slices.DeleteFunc(slices.Clone(given), func(s command.Script) bool { return slices.Contains(deployed, s) })
 	return withDependents(after, edited)

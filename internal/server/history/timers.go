@@ -51,7 +51,7 @@ func (p *Past) firePending(ctx context.Context, m *luafsm.Machine, d *command.De
 	}
 	old, err := p.At(ctx, index)
 	if err == nil {
-		deployNow(old, nil) // only uses up an index, as the deploy on m did, because timers may store theirs
+		deployNow(old, nil, nil) // only uses up an index, as the deploy on m did, because timers may store theirs
 		err = old.FinishMigrations(nil, ctx.Err)
 	}
 	if err != nil {

@@ -65,7 +65,7 @@ func TestTheReplayDecides(t *testing.T) {
 		"rows not moved":        {`move(self, id, r)`, `move(self, id, i > 5 and r or nil)`, "5 book.moved"},
 	} {
 		scripts := []command.Script{{Name: "book.lua", Source: fmt.Sprintf(bookScript, 2, c.methods, c.migrate)}}
-		final, err := new(Past).migrate(t.Context(), machineWith(t, "book.lua", fmt.Sprintf(bookScript, 1, "", "")), scripts, nil)
+		final, err := new(Past).migrate(t.Context(), machineWith(t, "book.lua", fmt.Sprintf(bookScript, 1, "", "")), scripts, nil, nil)
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
@@ -83,7 +83,7 @@ func TestTheReplayDecides(t *testing.T) {
 func machineWith(t *testing.T, name, source string) *luafsm.Machine {
 	t.Helper()
 	m := luafsm.NewCurrent(luafsm.Options{})
-	if err := deployNow(m, []command.Script{{Name: name, Source: source}}); err != nil {
+	if err := deployNow(m, []command.Script{{Name: name, Source: source}}, nil); err != nil {
 		t.Fatal(err)
 	}
 	return m

@@ -5,50 +5,88 @@ import (
 	"slices"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/luafsm"
 )
+
+// A deployed script has a source, and follows the rules of a machine version. A deploy may change either.
+type deployed struct {
+	command.Script
+	rules int
+}
+
+func deployedIn(setup luafsm.Setup) (scripts []deployed) {
+	rules := setup.Rules()
+	for _, script := range setup.Scripts() {
+		scripts = append(scripts, deployed{script, rules[script.Name]})
+	}
+	return scripts
+}
 
 // A correction is a script that the ideal machine has in advance.
 type correction struct {
-	script command.Script
+	script deployed
 	fix    uint64 // the deploy that has really brought it
 }
 
 // followDeploy follows a deploy that has succeeded. From a bad deploy until its fix, the ideal machine
-// has the fix's version of the scripts that both of them changed.
+// has the fix's version of the scripts that both of them changed, under the fix's rules.
 func (r *Replay) followDeploy(s *step) error {
 	clear(r.builtIns)
 	r.noteMethods()
-	before := r.scripts
-	r.scripts = r.real.Machine().Setup().Scripts()
-	changed := slices.DeleteFunc(slices.Clone(r.scripts), func(script command.Script) bool { return slices.Contains(before, script) })
-	if err := r.correct(s.real.Index, changed); err != nil {
+	before, setup := r.scripts, r.real.Machine().Setup()
+	r.scripts = deployedIn(setup)
+	var edited []command.Script
+	for _, script := range setup.Scripts() {
+		if !slices.ContainsFunc(before, func(d deployed) bool { return d.Script == script }) {
+			edited = append(edited, script)
+		}
+	}
+	if err := r.correct(s.real.Index, minus(r.scripts, before), edited); err != nil {
 		return err
 	}
 	scripts := slices.Clone(s.Scripts)
 	if s.Kind == command.Startup { // it skips files by their history, which differs between the machines
-		scripts = changed
+		scripts = edited
 	}
 	if len(scripts) == 0 {
 		return nil
 	}
+	rules := setup.Rules() // whether a deploy is a rollback depends on that history too
 	for i, script := range scripts {
 		if c, ok := r.corrected[script.Name]; ok {
-			scripts[i] = c.script
+			scripts[i] = c.script.Script
+			rules[script.Name] = c.script.rules
 		}
 	}
-	sender := command.Sender{Login: s.Login, As: s.As}
-	return r.mustRun(s, sentBy(sender, command.AppendDeployLike(nil, s.Head, scripts)))
+	return r.deployIdeal(s, scripts, rules)
 }
 
-// correct updates r.corrected for a deploy that has changed the given scripts.
-func (r *Replay) correct(index uint64, changed []command.Script) error {
+// deployIdeal deploys scripts on the ideal machine, in place of s.
+func (r *Replay) deployIdeal(s *step, scripts []command.Script, rules luafsm.Rules) (err error) {
+	cmd := sentBy(command.Sender{Login: s.Login, As: s.As}, command.AppendDeployLike(nil, s.Head, scripts))
+	r.ideal.Machine().UnderRules(rules, func() { err = r.mustRun(s, cmd) })
+	if err != nil || !command.Succeeded(s.ideal.Result) {
+		return err
+	}
+	got := r.ideal.Machine().Setup().Rules()
+	for _, script := range scripts {
+		if _, ok := r.corrected[script.Name]; ok && got[script.Name] != rules[script.Name] {
+			return fmt.Errorf("--fix: the machine version at index %d is too old for the rules of the corrected %s; %s", s.real.Index, script.Name, UseLoad)
+		}
+	}
+	return nil
+}
+
+// correct updates r.corrected for a deploy. changed has the scripts with another source or other rules, and edited
+// only those with another source.
+func (r *Replay) correct(index uint64, changed []deployed, edited []command.Script) error {
 	if err := r.endCorrections(index); err != nil {
 		return err
 	}
 	if r.mistake.names(index) {
 		return r.beginCorrections(index, changed)
 	}
-	for _, script := range changed {
+	for _, script := range edited {
 		if _, ok := r.corrected[script.Name]; ok {
 			return fmt.Errorf("%s was also changed at index %d, between the mistake and its fix; name that deploy too, if the fix can replace it", script.Name, index)
 		}
@@ -72,7 +110,7 @@ func (r *Replay) endCorrections(index uint64) error {
 
 // beginCorrections replaces the scripts of a bad deploy. If two fixes claim a script, it takes the later one. The
 // earlier one is then a change between a mistake and its fix.
-func (r *Replay) beginCorrections(index uint64, changed []command.Script) error {
+func (r *Replay) beginCorrections(index uint64, changed []deployed) error {
 	corrects := false
 	for _, script := range changed {
 		c := r.mistake.correctionOf(script, index)
@@ -92,7 +130,7 @@ func (r *Replay) beginCorrections(index uint64, changed []command.Script) error 
 
 // correctionOf returns what takes the place of a script that was deployed at an index, which may be that script
 // itself. A fix that is undone too passes on to its own fix.
-func (m *Mistake) correctionOf(script command.Script, index uint64) correction {
+func (m *Mistake) correctionOf(script deployed, index uint64) correction {
 	fix := m.name.FixOf(index)
 	for _, fixed := range m.fixed[fix] {
 		if fixed.Name == script.Name && fixed != script {

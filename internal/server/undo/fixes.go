@@ -2,6 +2,7 @@ package undo
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 
@@ -10,12 +11,12 @@ import (
 )
 
 // findFixes gives each deploy of the mistake its fix, and looks up the scripts of those.
-func (m *Mistake) findFixes(logs *history.Past, requested []command.Fix) error {
+func (m *Mistake) findFixes(ctx context.Context, logs *history.Past, requested []command.Fix) error {
 	fixes := joinedFixes(requested)
 	if len(fixes) == 1 { // wherever it stands on the command line
 		fixes[0].Of = m.deploys
 	}
-	m.fixed = map[uint64][]command.Script{}
+	m.fixed = map[uint64][]deployed{}
 	for _, fix := range fixes {
 		c, err := commandAt(logs, fix.By)
 		if err != nil {
@@ -25,7 +26,9 @@ func (m *Mistake) findFixes(logs *history.Past, requested []command.Fix) error {
 		if err := m.checkFix(fix, &c); err != nil {
 			return err
 		}
-		m.fixed[fix.By] = c.Scripts
+		if m.fixed[fix.By], err = scriptsOf(ctx, logs, fix.By, &c); err != nil {
+			return err
+		}
 		m.name.Fixes = append(m.name.Fixes, fix)
 	}
 	for _, bad := range m.deploys {
@@ -34,6 +37,19 @@ func (m *Mistake) findFixes(logs *history.Past, requested []command.Fix) error {
 		}
 	}
 	return nil
+}
+
+// scriptsOf returns the scripts of the deploy c at an index. Only the state after it shows their rules.
+func scriptsOf(ctx context.Context, logs *history.Past, index uint64, c *command.Command) (scripts []deployed, err error) {
+	after, err := logs.At(ctx, index)
+	if err != nil {
+		return nil, err
+	}
+	rules := after.Setup().Rules()
+	for _, script := range c.Scripts {
+		scripts = append(scripts, deployed{script, rules[script.Name]})
+	}
+	return scripts, nil
 }
 
 // checkFix returns an error unless a fix, which is the command c, can join those that the mistake has.

@@ -1,0 +1,85 @@
+package history
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/luafsm"
+	"github.com/syncsh/syncsh/persist"
+)
+
+// till returns a script that relies on the rules of machine version 14. It takes a string for an integer, and reverts
+// a declined payment by hand.
+func till(version int, more string) command.Script {
+	return command.Script{Name: "till.lua", Source: fmt.Sprintf(`local Till = object("till", {version = %d})
+function Till:init() self.cash = 100 end
+function Till:migrate() end
+---@param n integer
+function Till.replicated:add(n) self.cash = self.cash + n end
+local function pay(self, n) self.cash = self.cash - n error("declined") end
+function Till.replicated:spend(n)
+  if not pcall(pay, self, n) then self.cash = self.cash + n end
+  return self.cash
+end
+%s`, version, more)}
+}
+
+// differencesOf lists those of a rehearsal, as in "till:add fails now".
+func differencesOf(r *Rehearsal) string {
+	var found []string
+	for _, m := range r.Methods {
+		for _, d := range m.Differences {
+			found = append(found, m.Name+" "+string(d.Kind))
+		}
+	}
+	return strings.Join(slices.Compact(found), ", ")
+}
+
+// Calls that were logged before an upgrade run under the rules that the deploy of the rehearsed scripts will get.
+func TestRehearsalFollowsTheRulesOfTheDeploy(t *testing.T) {
+	const both = "till:add fails now, till:spend other result"
+	other := command.Script{Name: "other.lua", Source: `object "other"`}
+	for _, c := range []struct {
+		name       string
+		upgrade    bool
+		later      []command.Script // deployed after the calls
+		endsBefore bool             // the rehearsal ends before the upgrade
+		rehearsed  []command.Script
+		want       string
+	}{
+		{name: "an edited script", upgrade: true, rehearsed: []command.Script{till(1, "-- edited")}, want: both},
+		{name: "an unchanged script", upgrade: true, rehearsed: []command.Script{till(1, "")}, want: both},
+		{name: "an unchanged script beside an edited one", upgrade: true, rehearsed: []command.Script{till(1, ""), {Name: other.Name, Source: other.Source + " -- edited"}}, want: both},
+		{name: "a migration", upgrade: true, rehearsed: []command.Script{till(2, "")}, want: both},
+		{name: "a period before the upgrade", upgrade: true, endsBefore: true, rehearsed: []command.Script{till(1, "-- edited")}, want: both},
+		{name: "a rollback", upgrade: true, later: []command.Script{till(1, "-- edited")}, rehearsed: []command.Script{till(1, "")}},
+		{name: "a cluster that has not been upgraded", rehearsed: []command.Script{till(1, "-- edited")}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			fs := persist.NewMemFS()
+			w := newFakeNode(t, "n1", fs)
+			w.onResult = func(_ int, result []byte) { w.must(decode(result).Err()) }
+			w.commit(command.AppendUpgrade(nil, 14))
+			w.deploy(till(1, ""), other)
+			w.commit(call("till", "spend", 60))
+			to := w.commit(call("till", "add", "5"))
+			if c.upgrade {
+				w.commit(command.AppendUpgrade(nil, luafsm.MachineVersion))
+			}
+			if c.later != nil {
+				w.deploy(c.later...)
+			}
+			if last := w.commit(command.AppendTick(nil)); !c.endsBefore {
+				to = last
+			}
+			r, err := open(t, "n1", fs).Rehearse(t.Context(), c.rehearsed, 0, to)
+			w.must(err)
+			if got := differencesOf(r); got != c.want || r.Calls() != 2 {
+				t.Errorf("%d calls have the differences %q, expected 2 with %q", r.Calls(), got, c.want)
+			}
+		})
+	}
+}
