@@ -593,7 +593,7 @@ func TestQueuesAreReportedAsJobs(t *testing.T) {
 			s.expectText(s.textOf(s.accepting(bad)),
 				`, ready: {to = "ann"}`, ", delayed: 5", `, removed: "old"`, "!"+name+".", "!--amend")
 
-			s.call(name+":get")
+			s.call(name + ":get")
 			s.call(name+":put", "flaky")
 			failed := s.exec(fmt.Sprintf(`%s:fail(%[1]s:reserve().receipt, 100)`, name))
 			s.expectText(s.textOf(s.accepting(failed)), `, reserved: "flaky"`, "!removed")
