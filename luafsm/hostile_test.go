@@ -254,13 +254,13 @@ func TestHostileArguments(t *testing.T) {
 		list := append(codec.AppendArrayLen(nil, c.count), c.args...)
 		// The bounds are for one request, and the call and the query each have a whole budget.
 		checkCostBounded(t, func(r *rig) {
-			r.mustDeploy("t.lua", scriptWithBody(""))
+			r.mustDeploy("t.lua", "local T = object 't' function T.replicated:run(...) end")
 			if got := show(r.apply(command.AppendCall(nil, 0, 0, "t", "run", list))[0]); !strings.HasPrefix(got, fmt.Sprintf(c.want, "run")) {
 				t.Errorf("%s in a call: %s", c.name, got)
 			}
 		})
 		checkCostBounded(t, func(r *rig) {
-			r.mustDeploy("t.lua", scriptWithBody("")+"\nfunction T.query:ask() end")
+			r.mustDeploy("t.lua", scriptWithBody("")+"\nfunction T.query:ask(...) end")
 			if got := show(r.query(command.AppendQuery(nil, "t", "ask", list))); !strings.HasPrefix(got, fmt.Sprintf(c.want, "ask")) {
 				t.Errorf("%s in a query: %s", c.name, got)
 			}

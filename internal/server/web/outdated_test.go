@@ -112,7 +112,7 @@ func TestReshapeAvoidsStaleReads(t *testing.T) {
 
 func (s *site) redefine(method string) {
 	s.t.Helper()
-	if _, _, err := s.member.Deploy(s.t.Context(), []client.Script{{Name: "x.lua", Source: "local X = object 'x'\n" + method}}); err != nil {
+	if _, _, err := s.member.Deploy(s.t.Context(), []client.Script{{Name: "x.lua", Source: "local X = object('x', {strict = false})\n" + method}}); err != nil {
 		s.t.Fatal(err)
 	}
 }

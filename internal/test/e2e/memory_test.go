@@ -54,7 +54,7 @@ const hogScript = `local H = object "hog"
 function H:init() self.rows, self.small, self.notes, self.news, self.count = {}, {}, {}, {}, 0 end
 function H.replicated:add(n) self.rows[#self.rows + 1] = ("r"):rep(n) end
 function H.replicated:put(i, row) self.rows[i] = row end
-function H.query:size() return #self.rows end
+function H.query:size(padding) return #self.rows end
 function H.replicated:add_small() for i = #self.small + 1, #self.small + 1000 do self.small[i] = {[i + 100] = {[i + 200] = true}} end end
 function H.replicated:remove(n) for i = 1, n do self.rows[#self.rows] = nil end return #self.rows end
 function H.replicated:rewrite(from, n)

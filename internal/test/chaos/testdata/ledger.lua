@@ -8,7 +8,7 @@ function Ledger:init()
 end
 
 --- Notes an id. Returns the number of all notes, and how often this id was noted.
-function Ledger.replicated:add(id)
+function Ledger.replicated:add(id, padding)
   print("add", id)
   self.total = self.total + 1
   self.times[id] = (self.times[id] or 0) + 1
