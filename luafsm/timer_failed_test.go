@@ -88,7 +88,7 @@ func TestTimersWaitForTheirMethod(t *testing.T) {
 		r.call("jobs", "allow")
 		r.call("jobs", "arm", "a", failedTimersMax+5)
 		r.call("jobs", "arm", "b")
-		if got := r.tryDeploy("jobs.lua", without); !strings.HasPrefix(got, "warning: this deploy removes jobs:run, which has pending timers (1006)") {
+		if got := r.tryDeploy("jobs.lua", without); !strings.HasPrefix(got, "warning: jobs.lua:1:1: this deploy removes jobs:run, which has pending timers (1006)") {
 			t.Errorf("%s: %s", name, got)
 		}
 		r.cmd(command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "jobs.lua", Source: without}}))
@@ -116,7 +116,7 @@ func TestDryRunCountsWaitingTimers(t *testing.T) {
 	r.call("jobs", "arm", "a")
 	r.fireAll()
 	r.expect("waiting for room", r.timerCounts(), "0 pending, 1 failed, 0 evicted")
-	expect(jobsHead, "warning: this deploy removes jobs:run, which has pending timers (1)")
+	expect(jobsHead, "warning: jobs.lua:1:1: this deploy removes jobs:run, which has pending timers (1)")
 	expect(large, "")
 }
 

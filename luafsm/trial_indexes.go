@@ -53,3 +53,16 @@ func (m *Machine) tryBuild(deploy []byte, clock int64, stop func() error) (steps
 	}
 	return steps, nil
 }
+
+// AddedIndexes returns the indexes that the deploy adds or changes.
+func (t *Trial) AddedIndexes() (added []command.DeclaredIndex) {
+	for _, name := range slices.Sorted(maps.Keys(t.After.prog.defs)) {
+		before := t.Before.prog.indexTexts(name)
+		for _, ix := range declarations(t.After.prog.defs[name].indexes) {
+			if !slices.Contains(before, ix.String()) {
+				added = append(added, ix)
+			}
+		}
+	}
+	return added
+}

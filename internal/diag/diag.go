@@ -21,14 +21,14 @@ type Level string
 const (
 	// An Error stops the command. Only those of the linter can be ignored; see Collector.Covers.
 	Error Level = "error"
-	// A Risk fails a check, a dry run, a rehearsal or a test. The last two count their deploy's
-	// risks as warnings.
+	// A Risk stops a deploy or a drop, and fails a check, a dry run, a rehearsal or a test. The last
+	// two count their deploy's risks as warnings.
 	Risk Level = "risk"
 	// A Warning fails a command only under --strict.
 	Warning Level = "warning"
 )
 
-// A Diagnostic is one problem. Its Code is empty only if it comes from release 0.4 or earlier.
+// A Diagnostic is one problem. Its Code is empty only if it comes from a line of a report that has none.
 type Diagnostic struct {
 	Code  Code   `json:"code,omitempty"`
 	Level Level  `json:"level"`

@@ -15,7 +15,7 @@ var update = flag.Bool("update", false, "rewrite the list of codes in the manual
 // line gives back its diagnostic.
 func TestLines(t *testing.T) {
 	for line, d := range map[string]Diagnostic{
-		"a.lua:3:7: warning: odd [unknown-escape]":                                 New(UnknownEscape, "odd").At("a.lua", 3, 7),
+		"a.lua:3:7: warning: odd [bad-annotation]":                                 New(BadAnnotation, "odd").At("a.lua", 3, 7),
 		"warning: a.lua:3:7: odd [strict-lost]":                                    New(StrictLost, "odd").At("a.lua", 3, 7),
 		"warning: odd [broken-timer]":                                              New(BrokenTimer, "odd"),
 		"warning: this deploy leaves a broken call: a.lua:3:7: gone [broken-call]": New(BrokenCall, "gone").At("a.lua", 3, 7),
@@ -104,9 +104,9 @@ func TestVerdicts(t *testing.T) {
 		code   Code
 		fails  bool
 	}{
-		{Policy{}, NoMigrate, false},
-		{Policy{Strict: true}, NoMigrate, true},
-		{Policy{Strict: true, Ignore: []Code{NoMigrate}}, NoMigrate, false},
+		{Policy{}, BadAnnotation, false},
+		{Policy{Strict: true}, BadAnnotation, true},
+		{Policy{Strict: true, Ignore: []Code{BadAnnotation}}, BadAnnotation, false},
 		{Policy{}, BrokenCall, true},
 		{Policy{Ignore: []Code{BrokenCall}}, BrokenCall, false},
 		{Policy{Ignore: []Code{InvalidScript}}, InvalidScript, true},

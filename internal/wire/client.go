@@ -7,6 +7,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/diag"
 	"github.com/syncsh/syncsh/raft"
 )
 
@@ -88,23 +89,24 @@ func AppendSplitRequest(b []byte, r Request, head []byte) []byte {
 }
 
 // frameValueCount returns the number of values in a frame that carries r. baseCount is the number
-// of values without the optional last one, r.As.
+// of values without the optional last ones, r.As and r.Ignore.
 func (r *Request) frameValueCount(baseCount int) int {
-	if r.As != "" {
+	switch {
+	case r.Ignore != "":
+		return baseCount + 2
+	case r.As != "":
 		return baseCount + 1
 	}
 	return baseCount
 }
 
-// openRequest is like openFrame for a frame that carries a request. It reports whether the usual
-// baseCount values are followed by one more, the name of the user to act for.
-func openRequest(r *codec.Reader, baseCount int, frameType uint64) (acts bool) {
+// openRequest is like openFrame for a frame that carries a request. It returns the number of
+// optional values that follow the usual baseCount ones.
+func openRequest(r *codec.Reader, baseCount int, frameType uint64) (optional int) {
 	ahead := *r
-	if acts = ahead.Len() == baseCount+1; acts {
-		baseCount++
-	}
-	openFrame(r, baseCount, frameType)
-	return acts
+	optional = min(max(ahead.Len()-baseCount, 0), 2)
+	openFrame(r, baseCount+optional, frameType)
+	return optional
 }
 
 func appendRequest(b []byte, r Request, head []byte) []byte {
@@ -114,8 +116,11 @@ func appendRequest(b []byte, r Request, head []byte) []byte {
 	b = codec.AppendUints(b, r.ID, uint64(r.Op), uint64(r.Mode), uint64(r.TimeoutMs))
 	b = codec.AppendBytesLen(b, len(head)+len(r.Payload))
 	b = append(append(b, head...), r.Payload...)
-	if r.As != "" {
+	if r.As != "" || r.Ignore != "" {
 		b = codec.AppendString(b, r.As)
+	}
+	if r.Ignore != "" {
+		b = codec.AppendString(b, r.Ignore)
 	}
 	return b
 }
@@ -127,7 +132,7 @@ func DecodeRequest(frame []byte) (Request, error) {
 	return q, r.End()
 }
 
-func readRequest(r *codec.Reader, acts bool) Request {
+func readRequest(r *codec.Reader, optional int) Request {
 	q := Request{
 		ID: r.Uint(), Op: Op(r.UintIn("operation", uint64(OpPropose), uint64(opMax))), Mode: Mode(r.Uint()),
 		TimeoutMs: uint32(r.UintIn("timeout", 0, math.MaxUint32)), Payload: r.Binary(),
@@ -138,9 +143,15 @@ func readRequest(r *codec.Reader, acts bool) Request {
 	if !q.Mode.valid(q.Op) {
 		r.Refuse(fmt.Errorf("invalid request mode %d: %w", q.Mode, codec.ErrRange))
 	}
-	if acts {
+	switch optional {
+	case 1:
 		if q.As = r.StringMax(command.ActingBytesMax); q.As == "" {
 			r.Refuse(fmt.Errorf("the name to act for is empty: %w", codec.ErrRange))
+		}
+	case 2:
+		q.As = r.StringMax(command.ActingBytesMax)
+		if q.Ignore = r.StringMax(diag.JoinedBytesMax); q.Ignore == "" || q.Op != OpDeploy {
+			r.Refuse(fmt.Errorf("the codes to ignore are empty, or not those of a deploy: %w", codec.ErrRange))
 		}
 	}
 	return q

@@ -44,3 +44,21 @@ func TestFinalAttempt(t *testing.T) {
 		t.Errorf("a final query was read as %+v", got)
 	}
 }
+
+// A deploy's codes to ignore follow the name to act for, which may then be empty.
+func TestRequestWithCodesToIgnore(t *testing.T) {
+	for _, as := range []string{"", "shop:anna"} {
+		want := Request{ID: 9, Op: OpDeploy, Payload: []byte("deploy"), As: as, Ignore: "no-migrate,broken-call"}
+		if got, err := DecodeRequest(AppendRequest(nil, want)); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("got %+v, %v", got, err)
+		}
+		if got, err := DecodePeer(AppendPeer(nil, PeerMessage{Forward: &want})); err != nil || !reflect.DeepEqual(*got.Forward, want) {
+			t.Errorf("forwarded: got %+v, %v", got.Forward, err)
+		}
+	}
+	for _, bad := range []Request{{Op: OpQuery, Ignore: "no-migrate"}, {Op: OpDeploy, Ignore: strings.Repeat("a", 4097)}} {
+		if _, err := DecodeRequest(AppendRequest(nil, bad)); err == nil {
+			t.Errorf("a %v with %d bytes of codes was accepted", bad.Op, len(bad.Ignore))
+		}
+	}
+}

@@ -244,7 +244,7 @@ func randomSum(r *rand.Rand) (s [16]byte) {
 }
 
 func randomRequest(r *rand.Rand) Request {
-	q := Request{randomUint(r), Op(1 + r.UintN(uint(opMax))), false, randomMode(r), uint32(randomUint(r)), Head{}, randomBytes(r, 300), "", ""}
+	q := Request{randomUint(r), Op(1 + r.UintN(uint(opMax))), false, randomMode(r), uint32(randomUint(r)), Head{}, randomBytes(r, 300), "", "", ""}
 	if q.Op == OpPropose && r.IntN(2) == 0 {
 		q.Mode = Timed
 	}

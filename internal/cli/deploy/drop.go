@@ -3,7 +3,6 @@ package deploy
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/diag"
@@ -11,11 +10,11 @@ import (
 )
 
 // DropRisks returns a diagnostic for each deployed script that would still use one of the objects
-// after they are dropped.
+// after they are dropped. Unlike a dry run of the drop, it also works with a node of release 0.16.
 func DropRisks(ctx context.Context, c Describer, objects ...string) ([]diag.Diagnostic, error) {
 	d, err := c.Describe(ctx)
 	if client.CodeOf(err) == client.CodeDenied { // whether the user may drop is for the cluster to say
-		return []diag.Diagnostic{diag.New(diag.ObjectInUse, "could not check whether other scripts use %s: %v", strings.Join(objects, ", "), err)}, nil
+		return nil, nil
 	}
 	if err != nil {
 		return nil, err

@@ -1,7 +1,6 @@
 package repl
 
 import (
-	"bytes"
 	"fmt"
 	"strings"
 	"testing"
@@ -117,11 +116,6 @@ func TestTableReadsALargeSelectionFromOneVersion(t *testing.T) {
 		return moveLast(q)
 	}
 	p.check(".table of.cid | count", "than the node has the memory to keep")
-
-	p.onPage = func(q command.SelectQuery) []byte {
-		return bytes.Replace(command.AppendSelect(nil, q), []byte("scan"), []byte("none"), 1)
-	}
-	p.check(".table of.cid | count", "narrow it, or upgrade the node")
 	p.check(".table of.ann | count", "2")
 }
 

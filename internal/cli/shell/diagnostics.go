@@ -105,7 +105,7 @@ func (s *Session) newReporter() *reporter {
 func (s *Session) Review(file string, line int, code string) {
 	s.reporter.honour(file, line, code)
 	for _, f := range lint.EscapesIn(code) {
-		s.Report(Position{file, max(line, 1) + f.Line - 1}.Diagnostic(diag.UnknownEscape, "%s", f.Text))
+		s.Report(Position{file, max(line, 1) + f.Line - 1}.Diagnostic(diag.UnknownEscape, "%s", f.Text).AsWarning())
 	}
 }
 

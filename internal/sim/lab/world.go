@@ -58,6 +58,8 @@ type Config struct {
 	Memo *luafsm.Memo
 	// SkipLint sets replica.Applier.SkipLint on each node.
 	SkipLint bool
+	// AcceptRisks lets every deploy pass its risks, which are then only reported.
+	AcceptRisks bool
 	// StopLoops ends the world with an error if a timer runs without end; see loops.go.
 	StopLoops bool
 	// Story, if set, receives a trace of the run, one line per event.

@@ -274,13 +274,19 @@ func TestDeployMatchesReview(t *testing.T) {
 	}
 }
 
+// The review names a risk, which then stops the deploy.
 func TestReviewNamesRisks(t *testing.T) {
 	t.Parallel()
 	admin, _ := startShop(t)
 	deployScript(t, admin, "box.lua", "---@class Box\nobject('box', {schema = 'Box'})")
-	r, problem := requestView[review](t, openConsole(t, admin), consoleRequest{Op: "review", Name: "box.lua", Text: "object 'box'"})
+	c := openConsole(t, admin)
+	r, problem := requestView[review](t, c, consoleRequest{Op: "review", Name: "box.lua", Text: "object 'box'"})
 	if !slices.ContainsFunc(r.Report, func(line string) bool { return strings.HasPrefix(line, "risk: ") }) {
 		t.Errorf("no risk in %q %s", r.Report, problem)
+	}
+	_, problem = requestView[[]string](t, c, consoleRequest{Op: "deploy", Name: "box.lua", Text: "object 'box'", Base: r.Base})
+	if !strings.Contains(problem, "[schema-lost]\nnothing was changed") {
+		t.Errorf("the deploy got %q", problem)
 	}
 }
 

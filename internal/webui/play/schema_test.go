@@ -19,5 +19,7 @@ func TestAdviceToMigrate(t *testing.T) {
 	if got := deploy(class+`object("till", {schema = "Till"})`, LineRefused); !strings.Contains(got, "version = 2 for till") || strings.Contains(got, "syncsh ") {
 		t.Errorf("got %q, want advice that names the version and no command", got)
 	}
-	deploy(class+`local Till = object("till", {schema = "Till", version = 2}) function Till:migrate() self.total = 0 end`, LineDeployed)
+	deploy(class+`local Till = object("till", {schema = "Till", version = 2})
+function Till:init() self.total = 0 end
+function Till:migrate() self.total = 0 end`, LineDeployed)
 }
