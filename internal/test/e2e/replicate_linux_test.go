@@ -1,0 +1,335 @@
+package e2e
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/test/nodetest"
+)
+
+// A warehouse is a cluster with a PostgreSQL server to copy to.
+type warehouse struct {
+	*cluster
+	pg    *postgres
+	admin *client.Client
+}
+
+func newWarehouse(t *testing.T, nodes int) *warehouse {
+	w := &warehouse{cluster: newCluster(t, nodes)}
+	w.pg = startPostgres(t)
+	w.env = []string{"SYNCSH_CONNECT=" + w.connect(), "PGPASSWORD=" + postgresPassword}
+	return w
+}
+
+func (w *warehouse) start(script string) *warehouse {
+	w.startAll()
+	w.syncsh("status", "--wait", "60s")
+	w.admin = w.dial(w.t.Context())
+	w.t.Cleanup(func() { w.admin.Close() })
+	w.deploy(script)
+	return w
+}
+
+func (w *warehouse) deploy(script string) {
+	w.t.Helper()
+	file := filepath.Join(w.dir, "app.lua")
+	noError(w.t, os.WriteFile(file, []byte(script), 0o600))
+	w.syncsh("deploy", file)
+}
+
+// call calls a method, and returns its log index and its first result.
+func (w *warehouse) call(object, method string, args ...any) (index uint64, first any, err error) {
+	call, err := client.EncodeCall(object, method, args...)
+	if err != nil {
+		return 0, nil, err
+	}
+	result, err := w.admin.Exec(w.t.Context(), client.OpPropose, client.Linearizable, call)
+	if values, _ := client.DecodeValues(result.Values); len(values) > 0 {
+		first = values[0]
+	}
+	return result.Index, first, err
+}
+
+// follow starts syncsh replicate.
+func (w *warehouse) follow(args ...string) *nodetest.Process {
+	p := &nodetest.Process{Name: "replicate", Binary: binary, Args: append([]string{"replicate", "--to", w.pg.url}, args...)}
+	noError(w.t, p.Start(w.env...))
+	w.t.Cleanup(func() {
+		p.Kill()
+		if w.t.Failed() {
+			w.t.Logf("replicate printed:\n%s", nodetest.Tail(p.Log(), 20))
+		}
+	})
+	return p
+}
+
+// once runs syncsh replicate --once, and checks its exit code and its output.
+func (w *warehouse) once(code int, want string, args ...string) string {
+	w.t.Helper()
+	cmd := w.command(append([]string{"replicate", "--once", "--to", w.pg.url}, args...)...)
+	out, _ := cmd.CombinedOutput()
+	if got := cmd.ProcessState.ExitCode(); got != code || !strings.Contains(string(out), want) {
+		w.t.Fatalf("replicate %q: got exit code %d and %q, want %d and %q", args, got, out, code, want)
+	}
+	return string(out)
+}
+
+func (w *warehouse) awaitRows(sql, want string) {
+	w.t.Helper()
+	w.await(fmt.Sprintf("%.200q from %s", want, sql), func() bool {
+		got, err := w.pg.query(sql)
+		return err == nil && got == want
+	})
+}
+
+// awaitSame waits until PostgreSQL gives a query the result that syncsh sql gives it. No value may have a comma.
+func (w *warehouse) awaitSame(sql string) {
+	w.t.Helper()
+	lines := strings.Split(strings.NewReplacer("\r", "", ",", "|").Replace(w.syncsh("sql", sql, "--format", "csv")), "\n")[1:]
+	slices.Sort(lines)
+	w.awaitRows(sql, strings.Join(lines, "\n"))
+}
+
+// shopScript returns a script from its version, the type of its orders, and the body of its migrate.
+func shopScript(version int, orders, migrate string) string {
+	return fmt.Sprintf(`---@class Shop: syncsh.Object<Shop>
+---@field orders %s
+local Shop = object("shop", {version = %d, schema = "Shop", stepwise = %t})
+function Shop:init() self.orders = {} end
+function Shop:migrate(from, cursor) %s end
+function Shop.replicated:put(key, order) self.orders[key] = order end
+function Shop.replicated:double() for _, order in pairs(self.orders) do order.cents = 2 * order.cents end end
+`, orders, version, strings.Contains(migrate, "cursor"), migrate)
+}
+
+const plainOrders = "table<integer, {cents: integer}>"
+
+// No method emits anything. The copy follows calls, undo, exec, migrations, a load, instances and drops.
+func TestReplicateFollowsEveryWriter(t *testing.T) {
+	w := newWarehouse(t, 1).start(shopScript(1, plainOrders, ""))
+	w.syncsh("eval", `for i = 1, 50 do shop:put(i, {cents = i}) end object("acme", "shop"):put(1, {cents = 7})`)
+	follower := w.follow("shop.orders", "@shop.orders")
+	same := func() {
+		t.Helper()
+		w.awaitSame("select _key, cents from shop.orders")
+		w.awaitSame(`select _object, _key, cents from "@shop".orders`)
+	}
+	same()
+	backup := filepath.Join(w.dir, "before.snap")
+	w.syncsh("backup", backup)
+
+	mistake, _, err := w.call("shop", "double")
+	noError(t, err)
+	same()
+	for _, args := range [][]string{
+		{"undo", fmt.Sprint(mistake), "--data", w.nodes[0].data, "--yes"},
+		{"exec", "shop.orders[5] = nil shop.orders[6].cents = 0"},
+		{"eval", `object("zeta", "shop"):put(2, {cents = 9})`},
+		{"drop", "acme"},
+		{"load", backup, "shop", "--replace"},
+		{"status", "--wait", "60s"},
+		{"exec", "shop.orders = {[9] = {cents = 1}}"},
+	} {
+		w.syncsh(args...)
+		same()
+	}
+	w.deploy(shopScript(2, plainOrders, "for _, order in pairs(self.orders) do order.cents = order.cents + 1 end"))
+	same()
+	w.deploy(shopScript(3, plainOrders, "cursor = (cursor or 0) + 1 self.orders[cursor] = {cents = 3} if cursor < 20 then return cursor end"))
+	w.awaitRows(`select count(*) from "@shop".orders where cents = 3`, "40")
+	same()
+
+	w.syncsh("drop", "zeta", "shop")
+	w.awaitRows(`select (select count(*) from shop.orders), count(*) from "@shop".orders`, "0|0")
+	if code := follower.Stop(t); code != 0 {
+		t.Errorf("after SIGTERM, replicate exited with %d", code)
+	}
+}
+
+// A user's index, view, grant and column survive a repair and three deploys. A view that prevents a retype stops
+// the copy at its index, until it is dropped.
+func TestReplicateFollowsTheSchema(t *testing.T) {
+	w := newWarehouse(t, 1).start(shopScript(1, "table<integer, {cents: integer, zip: integer, paid: boolean}>", ""))
+	w.syncsh("eval", "for i = 1, 10 do shop:put(i, {cents = i, zip = i, paid = true}) end")
+	w.once(0, "shop.orders: 10 read, 10 written, 0 deleted", "shop.orders")
+	w.pg.must(`create index mine on shop.orders (zip);
+		create view sums as select sum(cents), count(paid) from shop.orders;
+		create view zips as select zip from shop.orders;
+		grant select on shop.orders to analyst;
+		alter table shop.orders add note text default 'mine';
+		update shop.orders set zip = 0 where _key = 5;
+		insert into shop.orders (_key) values (99)`)
+	w.once(0, `"tables":[{"table":"shop.orders","read":10,"written":1,"deleted":1,"altered":0}]`, "shop.orders", "--json")
+
+	w.follow("shop.orders")
+	w.deploy(shopScript(2, "table<integer, {cents: integer, zip: integer, rate: number}>", "for _, o in pairs(self.orders) do o.paid, o.rate = nil, 0.5 end"))
+	w.awaitSame("select _key, zip, rate from shop.orders")
+	w.pg.expect("select * from sums", "55|0")
+
+	w.deploy(shopScript(3, "table<integer, {cents: integer, zip: string}>", "for _, o in pairs(self.orders) do o.rate, o.zip = nil, 'D' .. o.zip end"))
+	w.awaitRows("select error like '%view zips%' from syncsh.replication", "t")
+	w.pg.expect("select sum(zip), count(rate) from shop.orders", "55|10")
+	w.pg.must("drop view zips")
+	w.awaitSame("select _key, zip from shop.orders")
+	w.pg.expect(`select to_regclass('shop.mine') is not null, has_table_privilege('analyst', 'shop.orders', 'select'),
+		(select count(note) from shop.orders), error from syncsh.replication`, "t|t|10|")
+
+	w.deploy(shopScript(4, "table<string, {cents: integer, zip: string}>", "local old = self.orders self.orders = {} for k, o in pairs(old) do self.orders['o' .. k] = o end"))
+	w.awaitSame("select _key, zip from shop.orders")
+}
+
+// Two rows swap a value on which the user has a unique index. The error's advice gets the copy going again.
+func TestReplicateWithAUniqueIndex(t *testing.T) {
+	w := newWarehouse(t, 1).start(shopScript(1, plainOrders, ""))
+	w.syncsh("eval", "shop:put(1, {cents = 1}) shop:put(2, {cents = 2})")
+	w.once(0, "", "shop.orders")
+	w.pg.must("create unique index mine on shop.orders (cents)")
+	w.syncsh("exec", "shop.orders[1].cents, shop.orders[2].cents = 2, 1")
+	w.once(1, "make that constraint deferrable", "shop.orders")
+	w.pg.must("drop index shop.mine; alter table shop.orders add unique (cents) deferrable")
+	w.once(0, "2 written", "shop.orders")
+}
+
+const oddScript = `---@class Odd: syncsh.Object<Odd>
+---@field order table<string, {text?: string, x?: number, list?: string[], map?: table<integer, string>, xmin?: integer}>
+local Odd = object("odd", {schema = "Odd"})
+function Odd:init() self.order = {} end
+function Odd.replicated:fill(prefix)
+  local rows = {
+    plain = {text = "'; drop table x; --\\N\t\r\n\\.", x = -1e308, list = {}, map = {"a"}, xmin = 3},
+    nul = {text = "a\0b"}, latin = {text = "caf\233"}, deep = {list = {"\0"}}, ["k\0"] = {}, ["k\255"] = {}, [("k"):rep(3000)] = {},
+  }
+  for key, row in pairs(rows) do self.order[prefix .. key] = row end
+end
+function Odd.replicated:clear() for key in pairs(self.order) do self.order[key] = nil end end
+local Loose = object "loose"
+function Loose:init() self.bag = {"one", ["1"] = {a = 1}, [true] = false} end
+`
+
+// Every row arrives, by a scan and as a change. One that its columns can't hold has its line of an export in _exact.
+func TestReplicateLosesNoValue(t *testing.T) {
+	w := newWarehouse(t, 1).start(oddScript)
+	w.syncsh("eval", `odd:fill("scanned ")`)
+	follower := w.follow("odd.order", "loose.bag")
+	w.awaitRows("select _key, _value from loose.bag", `"1"|{"a": 1}`+"\n"+`1|"one"`+"\ntrue|false")
+	w.syncsh("eval", `odd:fill("changed ")`)
+	w.awaitRows(`select count(*) from odd."order"`, "14")
+
+	var odd []string
+	for line := range strings.SplitSeq(w.syncsh("export", "odd.order"), "\n") {
+		if !strings.Contains(line, `plain"`) {
+			odd = append(odd, line)
+		}
+	}
+	slices.Sort(odd)
+	w.pg.expect(`select _exact from odd."order" where _exact is not null`, strings.Join(odd, "\n"))
+	text, _ := json.Marshal("'; drop table x; --\\N\t\r\n\\.")
+	w.pg.expect(`select distinct to_json(text)::text, x, list, map from odd."order" where _exact is null`, string(text)+`|-1e+308|[]|{"1": "a"}`)
+	if n := strings.Count(follower.Log(), "whole in the column _exact"); n != 1 {
+		t.Errorf("got %d warnings, want 1:\n%s", n, follower.Log())
+	}
+	w.syncsh("eval", "odd:clear()")
+	w.awaitRows(`select count(*) from odd."order"`, "0")
+}
+
+// After a restore, the copy is the only record of the lost calls. It stays until --replace is given, and that flag
+// doesn't cover the cluster after the next.
+func TestReplicateStaysWithItsCluster(t *testing.T) {
+	w := newWarehouse(t, 1).start(shopScript(1, plainOrders, ""))
+	node, backup := w.nodes[0], filepath.Join(w.dir, "old.snap")
+	restore := func() {
+		node.Kill()
+		noError(t, os.RemoveAll(node.data))
+		w.syncsh("restore", backup, "--data", node.data, "--name", node.Name, "--addr", node.addr)
+		node.start(t)
+		w.syncsh("status", "--wait", "60s")
+	}
+	loseACall := func(args ...string) {
+		follower := w.follow(append(args, "shop.orders")...)
+		w.awaitRows("select count(*) from shop.orders", "1")
+		w.syncsh("eval", "shop:put(2, {cents = 2})")
+		w.awaitRows("select count(*) from shop.orders", "2")
+		restore()
+		w.awaitRows("select error like '%--replace%' from syncsh.replication", "t")
+		follower.Kill()
+		w.awaitRows("select count(*) from pg_locks where locktype = 'advisory'", "0")
+		w.once(1, "start the command with --replace", "shop.orders")
+		w.pg.expect("select count(*) from shop.orders", "2")
+	}
+	w.syncsh("eval", "shop:put(1, {cents = 1})")
+	w.syncsh("backup", backup)
+	loseACall()
+	loseACall("--replace")
+}
+
+// A reader's login suffices, with TLS and a password file. The command leaves a user's table alone, even one
+// that takes a copy's place, and prints no password.
+func TestReplicateAsDeployed(t *testing.T) {
+	w := newWarehouse(t, 3)
+	w.key = filepath.Join(w.dir, "cluster.key")
+	w.syncsh("keygen", w.key)
+	for _, p := range w.nodes {
+		p.Args = append(p.Args, "--key-file", w.key)
+	}
+	w.start(shopScript(1, plainOrders, "") + `object "other"`)
+	w.syncsh("eval", "shop:put(1, {cents = 1})")
+	passwords := filepath.Join(w.dir, "pgpass")
+	noError(t, os.WriteFile(passwords, []byte("*:*:*:etl:"+postgresPassword), 0o600))
+	as := func(user, permission string) *warehouse {
+		c := *w.cluster
+		c.key = ""
+		c.env = []string{"SYNCSH_CONNECT=" + w.syncsh("user", "add", user, permission), "PGPASSFILE=" + passwords, "PGSSLMODE=verify-full", "PGSSLROOTCERT=" + w.pg.cert}
+		return &warehouse{cluster: &c, pg: w.pg}
+	}
+	reader, stranger := as("etl", "read:shop"), as("eve", "read:other")
+
+	const mine = "create table shop.orders (_key bigint primary key, cents bigint, _exact text); insert into shop.orders values (7, 7)"
+	w.pg.must("create schema shop; " + mine)
+	reader.once(1, "rename it", "shop.orders")
+	w.pg.must("alter table shop.orders rename to own")
+	reader.once(1, "no such table: shop.ordres", "shop.ordres")
+	reader.once(0, "1 written", "shop.orders")
+	stranger.once(5, "", "shop.orders")
+	stranger.once(5, "", "@shop.orders")
+	w.pg.expect("select _key from shop.orders union all select _key from shop.own", "1\n7")
+
+	outputIn(t, w.dir, binary, "cert", "127.0.0.1")
+	reader.once(1, "certificate", "shop.orders", "--to", w.pg.url+"?sslrootcert="+filepath.Join(w.dir, "tls.crt"))
+	for to, code := range map[string]int{
+		"postgres://etl:hunter2@" + w.pg.addr + "/warehouse":  1,
+		"postgres://etl:hun/ter2@" + w.pg.addr + "/warehouse": 2,
+		w.pg.url + "?password=hunter2&sslmode=no":             2,
+	} {
+		if out := reader.once(code, "", "shop.orders", "--to", to); strings.Contains(out, "ter2") {
+			t.Errorf("the output has the password: %s", out)
+		}
+	}
+
+	reader.follow("shop.orders")
+	w.awaitRows("select ssl from pg_stat_ssl join pg_locks using (pid) where locktype = 'advisory'", "t")
+	w.syncsh("eval", "shop:put(2, {cents = 2})")
+	w.awaitRows("select count(*) from shop.orders", "2")
+	reader.follow("shop.orders").AwaitLine(t, "standing by")
+	w.pg.must("drop table shop.orders; " + mine)
+	w.syncsh("eval", "shop:put(7, {cents = 9})")
+	w.await("a refusal", func() bool {
+		out, _ := reader.command("replicate", "--once", "--to", w.pg.url, "shop.orders").CombinedOutput()
+		return strings.Contains(string(out), "was not created by")
+	})
+	w.pg.expect("select _key, cents from shop.orders", "7|7")
+}
+
+// TestReplicatePage copies two tables, follows an exec, and reads the lag.
+func TestReplicatePage(t *testing.T) {
+	t.Parallel()
+	pg := startPostgres(t)
+	if steps, _ := runDocument(t, "docs/REPLICATE.md", "WAREHOUSE="+pg.url, "PGPASSWORD="+postgresPassword); !t.Failed() && steps < 9 {
+		t.Errorf("the page has only %d steps", steps)
+	}
+}
