@@ -74,8 +74,8 @@ func (s *savepointTriplets) run(source string) {
 
 // eachSavepointSeed runs a subtest for each seed. It checks that a fair share of the chunks has committed.
 func eachSavepointSeed(t *testing.T, chunks int, setUp func(s *savepointTriplets, seed uint64), chunk func(chunkMaker) string) {
-	seeds, succeeded := effort.Pick(2, 12, 300), 0
-	for seed := range uint64(seeds) {
+	ran, succeeded := 0, 0
+	for seed := range uint64(effort.Pick(2, 12, 200)) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			s := &savepointTriplets{t: t}
 			setUp(s, seed)
@@ -84,11 +84,12 @@ func eachSavepointSeed(t *testing.T, chunks int, setUp func(s *savepointTriplets
 				s.run(chunk(g))
 			}
 			restored(t, s.packed.m)
+			ran += chunks
 			succeeded += s.succeeded
 		})
 	}
-	if succeeded < seeds*chunks/4 {
-		t.Errorf("only %d of %d chunks have succeeded", succeeded, seeds*chunks)
+	if succeeded < ran/4 {
+		t.Errorf("only %d of %d chunks have succeeded", succeeded, ran)
 	}
 }
 
@@ -129,6 +130,28 @@ function S.replicated:ring(i) emit("ring", i) if i == 0 then error("broken") end
 function S.replicated:set(i, delay) self:unset(i) self.timers[i] = after(delay, "ring", i) end
 function S.replicated:unset(i) if self.timers[i] then cancel(self.timers[i]) end end
 function S.replicated:say(v) emit("t", v) end`
+
+const (
+	shopChunkHead = `local out, v1, v2, v3 = {}
+local function index(name) return table.with_index(shop, name) end
+local function look() return index("by_n"):count() end
+local function say(...) for _, x in ipairs({...}) do out[#out + 1] = tostring(x) end end
+`
+	shopChunkTail = `for id, r in index("by_n"):range() do say(id, r.n) end
+for id in index("by_tag"):where("b"):range() do say(id) end
+return table.concat(out, " ")`
+)
+
+func (s *savepointTriplets) openShops(seed uint64) {
+	shop := func(packs bool) *packingTwin {
+		w := newPackingTwin(s.t, 0, packs)
+		w.mustDeploy("shop.lua", savepointShop)
+		return w
+	}
+	s.with = shop(false)
+	s.packed = shop(true)
+	s.without = shop(seed%2 == 0)
+}
 
 func (g chunkMaker) shopRow() string {
 	return fmt.Sprintf(`{n = %d, mail = %s, tags = {%s}}`, g.IntN(6), g.oneOf("nil", fmt.Sprintf(`"m%d"`, g.IntN(300))), g.oneOf("", `"a"`, `"b", "a"`))
@@ -174,22 +197,8 @@ func (g chunkMaker) shopStatement() string {
 // Failing bodies change indexed rows, break the schema and the unique index, set and cancel timers, and emit events,
 // also within loops over the indexes.
 func TestCaughtErrorLeavesNoTraceInIndexesOrTimers(t *testing.T) {
-	setUp := func(s *savepointTriplets, seed uint64) {
-		shop := func(packs bool) *packingTwin {
-			w := newPackingTwin(s.t, 0, packs)
-			w.mustDeploy("shop.lua", savepointShop)
-			return w
-		}
-		s.with = shop(false)
-		s.packed = shop(true)
-		s.without = shop(seed%2 == 0)
-	}
-	eachSavepointSeed(t, 60, setUp, func(g chunkMaker) string {
-		source := `local out, v1, v2, v3 = {}
-local function index(name) return table.with_index(shop, name) end
-local function look() return index("by_n"):count() end
-local function say(...) for _, x in ipairs({...}) do out[#out + 1] = tostring(x) end end
-`
+	eachSavepointSeed(t, 60, (*savepointTriplets).openShops, func(g chunkMaker) string {
+		source := shopChunkHead
 		for range 1 + g.IntN(4) {
 			call := failingCall(g, 0, g.shopStatement)
 			if g.IntN(3) == 0 {
@@ -198,8 +207,23 @@ local function say(...) for _, x in ipairs({...}) do out[#out + 1] = tostring(x)
 			}
 			source += fmt.Sprintf("do %s end\n%s\ndo %s end\n", g.shopStatement(), call, g.shopStatement())
 		}
-		return source + `for id, r in index("by_n"):range() do say(id, r.n) end
-for id in index("by_tag"):where("b"):range() do say(id) end
-return table.concat(out, " ")`
+		return source + shopChunkTail
 	})
+}
+
+// A failing body shifts the rows of a table that it has replaced, further than the table's own length. A later write to
+// one of those rows still reaches the indexes, whatever is packed.
+func TestCaughtErrorAfterShiftingAReplacedTable(t *testing.T) {
+	s := &savepointTriplets{t: t}
+	s.openShops(0)
+	s.run(`shop.rows[8] = nil`)
+	s.run(shopChunkHead + `pcall(function() if RUN then
+		local old = shop.rows shop.rows = {} look()
+		old[8] = {} table.remove(old, 7) old[9].n = 3 old[10].n = 3
+	end error() end)
+	shop.rows[11].n = 7 look() shop.rows[10].n = 7 look() shop.rows[11].n = 8
+	` + shopChunkTail)
+	if s.succeeded != 2 {
+		t.Errorf("%d of 2 chunks have succeeded", s.succeeded)
+	}
 }

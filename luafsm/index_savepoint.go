@@ -95,7 +95,14 @@ func (tr *tracker) restoreReset(saved savedReset) {
 			tr.touch(c, id)
 		}
 	}
-	if c.shiftedAside && c.resets == 0 && c.table != nil { // the parent links of those rows may have other ids
-		tr.touchRange(c, state.KeyOf(lua.LNumber(1)), c.table.Len(tr.x.view))
+	if c.shiftedAside > 0 && c.resets == 0 { // the parent links of those rows may have any of their ids
+		tr.touchRange(c, state.KeyOf(lua.LNumber(1)), c.shiftedAside-1)
+		c.shiftedAside = 0
 	}
+}
+
+// noteShiftAside notes the last id of a shift in the table that the first reset has discarded.
+func (c *tracked) noteShiftAside(last state.Key) {
+	id, _ := last.Value().(lua.LNumber)
+	c.shiftedAside = max(c.shiftedAside, int(id))
 }
