@@ -10,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/syncsh/syncsh/internal/sleep"
 )
 
 const (
@@ -41,9 +43,7 @@ func (g *Gossip) seek(cfg Config) {
 		} else {
 			wait = seekWaitMin
 		}
-		select {
-		case <-time.After(pause):
-		case <-g.ctx.Done():
+		if !sleep.For(g.ctx, pause) {
 			return
 		}
 	}

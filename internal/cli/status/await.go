@@ -9,6 +9,7 @@ import (
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/sleep"
 )
 
 // waitPause is the polling interval of --wait. Each poll queries every member.
@@ -50,10 +51,7 @@ func AwaitHealthy(ctx context.Context, wait time.Duration, tolerates int, fetch 
 		// This node may be partitioned, unresponsive or not in a cluster yet, so try a
 		// different one first next time.
 		tryNextNode()
-		select {
-		case <-within.Done():
-		case <-time.After(waitPause):
-		}
+		sleep.For(within, waitPause)
 		if ctx.Err() != nil {
 			return nil, clierr.ErrInterrupted
 		}

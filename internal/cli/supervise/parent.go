@@ -16,6 +16,7 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/server/service"
+	"github.com/syncsh/syncsh/internal/sleep"
 )
 
 const (
@@ -43,7 +44,7 @@ func UntilParentEnds(ctx context.Context) (context.Context, context.CancelFunc) 
 	}()
 	go func() {
 		defer cancel()
-		for os.Getppid() == parent && pauseFor(ctx, parentPoll) {
+		for os.Getppid() == parent && sleep.For(ctx, parentPoll) {
 		}
 	}()
 	return ctx, cancel
@@ -92,7 +93,7 @@ func printMembers(ctx context.Context, c *client.Client, addr string, pid int) {
 // FollowMembers passes the members to each, at once and then periodically, until ctx is done.
 // Asking also teaches c the addresses to which it can fail over.
 func FollowMembers(ctx context.Context, c *client.Client, each func([]client.Member)) {
-	for again := true; again; again = pauseFor(ctx, membersPoll) {
+	for again := true; again; again = sleep.For(ctx, membersPoll) {
 		if members, err := c.Members(ctx); err == nil {
 			each(members)
 		}
@@ -102,14 +103,4 @@ func FollowMembers(ctx context.Context, c *client.Client, each func([]client.Mem
 // NotifyParent prints a line of JSON for the parent process.
 func NotifyParent(line map[string]any) {
 	_ = json.NewEncoder(os.Stdout).Encode(line) // if the parent has gone, UntilParentEnds notices
-}
-
-// pauseFor waits for d and reports whether ctx is still active.
-func pauseFor(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/syncsh/syncsh/gossip"
 	"github.com/syncsh/syncsh/internal/cli/startup"
 	"github.com/syncsh/syncsh/internal/server/service"
+	"github.com/syncsh/syncsh/internal/sleep"
 )
 
 // StopTimeout bounds the graceful shutdown of a node.
@@ -29,7 +30,7 @@ func StartNode(ctx context.Context, conf service.Config, supervised bool) (n *se
 		if first {
 			conf.Logger.Info("the port is in use; waiting for a previous node to stop", "addr", conf.Addr, "timeout", StopTimeout)
 		}
-		if !pauseFor(ctx, standbyPoll) {
+		if !sleep.For(ctx, standbyPoll) {
 			return nil, ctx.Err()
 		}
 	}

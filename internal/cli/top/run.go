@@ -6,6 +6,7 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/cli/tty"
+	"github.com/syncsh/syncsh/internal/sleep"
 )
 
 // answerTimeout is how long Live waits for a response before it shows an error.
@@ -17,10 +18,8 @@ func Once(ctx context.Context, s Source, interval time.Duration) (*View, error) 
 	if err != nil {
 		return nil, err
 	}
-	select {
-	case <-ctx.Done():
+	if !sleep.For(ctx, interval) {
 		return nil, ctx.Err()
-	case <-time.After(interval):
 	}
 	now, err := s.StatusWithCalls(ctx)
 	if err != nil {
@@ -45,10 +44,7 @@ func Live(ctx context.Context, s Source, screen *tty.Screen, interval time.Durat
 			case answers <- answer{status, err}:
 			case <-ctx.Done():
 			}
-			select {
-			case <-time.After(interval):
-			case <-ctx.Done():
-			}
+			sleep.For(ctx, interval)
 		}
 	}()
 	shown := display{screen: screen, keys: screen.Keys()}

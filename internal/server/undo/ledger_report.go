@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	lua "github.com/yuin/gopher-lua"
+
+	"github.com/syncsh/syncsh/internal/lua/luastd"
 )
 
 // A Ledger describes what the mistake did to a ledger.
@@ -41,7 +43,7 @@ func (r *Replay) Ledger(name string) Ledger {
 	if damaged == nil {
 		return l
 	}
-	for _, key := range slices.SortedFunc(maps.Keys(damaged.below), compareKeys) {
+	for _, key := range slices.SortedFunc(maps.Keys(damaged.below), luastd.CompareKeys) {
 		switch text := key.String(); {
 		case text == "accounts":
 			l.Accounts = r.differingAccounts(name, damaged.below[key])
@@ -58,7 +60,7 @@ func (r *Replay) differingAccounts(ledger string, damaged *pathSet) (balances []
 	if damaged.whole {
 		accounts = union(keysAt(r.real, field(ledger, "accounts")), keysAt(r.ideal, field(ledger, "accounts")))
 	}
-	slices.SortFunc(accounts, compareKeys)
+	slices.SortFunc(accounts, luastd.CompareKeys)
 	for _, account := range accounts {
 		if p := field(ledger, "accounts", account); r.differs(p) {
 			balances = append(balances, r.balance(account.String(), p))

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/syncsh/syncsh/internal/sleep"
 	"github.com/syncsh/syncsh/internal/test/effort"
 )
 
@@ -208,7 +209,7 @@ func TestVisitorsStreamsHaveLeases(t *testing.T) {
 			site.expect(404, `/no such stream`, renew, "")
 			renewed := time.Now()
 			for range 3 { // on a busy host, the lease may expire meanwhile
-				sleep(ctx, time.Second/2)
+				sleep.For(ctx, time.Second/2)
 				sent := time.Now()
 				if status, _ := site.ask(renew, "", c.as); status == 204 && time.Since(renewed) < 2*time.Second {
 					renewed = sent

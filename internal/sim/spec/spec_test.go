@@ -241,11 +241,3 @@ func TestDocs(t *testing.T) {
 		}
 	}
 }
-
-func TestQuote(t *testing.T) {
-	for text, want := range map[string]string{"a b": "'a b'", "it's": `'it'\''s'`, "a/b_c.lua": "a/b_c.lua", "": "''"} {
-		if got := quote(text); got != want {
-			t.Errorf("%q: got %s, want %s", text, got, want)
-		}
-	}
-}
