@@ -11,6 +11,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/diag"
 	"github.com/syncsh/syncsh/internal/server/history"
+	"github.com/syncsh/syncsh/luafsm"
 )
 
 // pathsShown limits the paths of one difference in the text report; JSON has more.
@@ -46,6 +47,9 @@ func (v Verdict) WriteText(w io.Writer) error {
 	}
 	if failsNow(r) && r.Outdated.Calls > 0 {
 		fmt.Fprintf(w, "failures up to index %d may be due to the scripts and settings of that time; --from %[1]d starts after them\n", r.Outdated.Until)
+	}
+	if r.Version < luafsm.MachineVersion {
+		fmt.Fprintf(w, "the scripts ran under the rules of the cluster's machine version %d; for a deploy after the upgrade to %d, rehearse them then\n", r.Version, luafsm.MachineVersion)
 	}
 	if len(r.Uncalled) > 0 {
 		fmt.Fprintf(w, "not called directly in this period: %s\n", strings.Join(r.Uncalled, ", "))

@@ -13,17 +13,18 @@ import (
 // calls from before an upgrade would pass, and fail after the deploy.
 
 // rulesAfterDeploy returns the rules of the deployed scripts once the given ones are among them. end is the state at
-// the end of the rehearsal. The given scripts get the rules of a deploy at the end of the log, which may be later.
-func (p *Past) rulesAfterDeploy(ctx context.Context, end *luafsm.Machine, scripts []command.Script) (rules luafsm.Rules, err error) {
+// the end of the rehearsal. The given scripts get the rules of a deploy at the end of the log, which may be later, and
+// has the returned machine version.
+func (p *Past) rulesAfterDeploy(ctx context.Context, end *luafsm.Machine, scripts []command.Script) (rules luafsm.Rules, version int, err error) {
 	present := end
 	if end.Index() < p.committed {
 		if present, err = p.At(ctx, uint64(p.committed)); err != nil {
-			return nil, err
+			return nil, 0, err
 		}
 	}
 	rules = end.Setup().Rules()
 	maps.Copy(rules, present.RulesOfDeploy(scripts))
-	return rules, nil
+	return rules, present.Version(), nil
 }
 
 // unaffected returns the scripts of a setup that keep their rules.

@@ -72,13 +72,17 @@ func TestRehearsalFollowsTheRulesOfTheDeploy(t *testing.T) {
 			if c.later != nil {
 				w.deploy(c.later...)
 			}
-			if last := w.commit(command.AppendTick(nil)); !c.endsBefore {
+			last := w.commit(command.AppendTick(nil))
+			if !c.endsBefore {
 				to = last
 			}
 			r, err := open(t, "n1", fs).Rehearse(t.Context(), c.rehearsed, 0, to)
 			w.must(err)
 			if got := differencesOf(r); got != c.want || r.Calls() != 2 {
 				t.Errorf("%d calls have the differences %q, expected 2 with %q", r.Calls(), got, c.want)
+			}
+			if r.Version != w.m.Version() {
+				t.Errorf("it reports machine version %d, expected %d", r.Version, w.m.Version())
 			}
 		})
 	}
