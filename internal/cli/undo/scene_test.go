@@ -106,9 +106,11 @@ func (s *scene) exec(source string, args ...any) uint64 {
 	return s.mustSend(command.AppendExec(nil, source, encoded))
 }
 
+// deploy accepts the risks that some stories take on purpose.
 func (s *scene) deploy(name, source string) uint64 {
 	s.t.Helper()
-	_, index, err := s.client.Deploy(s.t.Context(), []client.Script{{Name: name, Source: source}})
+	ctx := client.Ignoring(s.t.Context(), "broken-timer", "unused-cursor")
+	_, index, err := s.client.Deploy(ctx, []client.Script{{Name: name, Source: source}})
 	s.must(err)
 	return index
 }
