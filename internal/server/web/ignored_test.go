@@ -50,10 +50,11 @@ func TestIgnoredInputIsReported(t *testing.T) {
 	} {
 		s.expect(c.status, c.want, c.request, c.body)
 	}
-	s.expect(200, `/"warnings":\["the header If-Match has no effect`, "POST /v1/call/counter/inc", `[1]`, `If-Match: "5"`)
-	s.expect(200, `/"warnings":\["the header If-Match has no effect`, "POST /v1/calls", `["counter","inc",1]`, `If-Match: "5"`)
-	s.expect(200, `/"warnings":\["the header If-Match has no effect`, "POST /v1/exec", `{"source":"return 1"}`, `If-Match: "5"`)
-	s.expect(200, `/"warnings":\["the Idempotency-Key header is empty`, "POST /v1/call/counter/inc", `[1]`, "Idempotency-Key: ")
+	s.expect(400, `/If-Match is not supported`, "POST /v1/call/counter/inc", `[1]`, `If-Match: "5"`)
+	s.expect(400, `/If-Match is not supported`, "POST /v1/calls", `["counter","inc",1]`, `If-Match: "5"`)
+	s.expect(400, `/If-Match is not supported`, "POST /v1/exec", `{"source":"return 1"}`, `If-Match: "5"`)
+	s.expect(400, `/Idempotency-Key is empty`, "POST /v1/call/counter/inc", `[1]`, "Idempotency-Key: ")
+	s.expect(200, `/^{"values":\[0\]`, "GET /v1/call/counter/get", "", `If-None-Match: "5"`)
 	s.expect(200, `/"warnings":.*"Idempotency-Key has no effect`, "PUT /v1/users/bob", `{"rights":["read"]}`, "Idempotency-Key: "+s.session()+".1")
 }
 

@@ -30,10 +30,7 @@ func TestWarningHeader(t *testing.T) {
 	s := newSite(t, node.Config{})
 	s.expect(200, `/"warnings":.*runs without a cluster key`, "PUT /v1/users/bob", `{"rights":["read"]}`)
 	for _, c := range []struct{ want, request, body, head string }{
-		{"If-None-Match has no effect", "PUT /v1/objects/a", `{"prototype":"counter"}`, "If-None-Match: *"},
-		{"Idempotency-Key header is empty", "DELETE /v1/objects/a", "", "Idempotency-Key: "},
 		{"credentials were not checked", "GET /v1/watch/kv", "", "Authorization: Basic YTpi"},
-		{"key \"key\" twice", "POST /v1/live/kv/get", `{"key":"x","key":"y"}`, ""},
 		{"call:caf allows nothing", "PUT /v1/users/bob/rights", `{"rights":["call:caf"]}`, ""},
 
 		{"", "GET /v1/status?read=stale", "", ""},
@@ -72,9 +69,9 @@ func TestWarningsField(t *testing.T) {
 		status                    int
 		want, request, body, head string
 	}{
-		{200, `/"warnings":.*key \\"x\\" twice`, "POST /v1/call/kv/set", `["a",[{"x":1,"\u0078":2}]]`, ""},
-		{200, `/"warnings":.*key \\"by\\" twice`, "POST /v1/call/counter/inc", `{"by":1,"by":2}`, ""},
-		{200, `/twice.*\n.*"index":\d+}$`, "POST /v1/calls", `["kv","set","a",{"x":1,"x":2}]` + "\n" + `["kv","len"]`, ""},
+		{400, `/key \\"x\\" twice`, "POST /v1/call/kv/set", `["a",[{"x":1,"\u0078":2}]]`, ""},
+		{400, `/key \\"by\\" twice`, "POST /v1/call/counter/inc", `{"by":1,"by":2}`, ""},
+		{200, `/"status":400.*twice.*\n.*"index":\d+}$`, "POST /v1/calls", `["kv","set","a",{"x":1,"x":2}]` + "\n" + `["kv","len"]`, ""},
 		{200, clean, "POST /v1/call/kv/set", `["a",{"x":{"x":"1:2"},"y":[{"x":{"$number":"inf"}},"x"]}]`, ""},
 		{400, `/twice`, "POST /v1/call/kv/set?values=exact", `["a",{"x":1,"x":2}]`, ""},
 		{400, `/twice`, "POST /v1/exec", `{"source":"counter:inc()","dry_run":true,"dry_run":false}`, ""},
@@ -84,8 +81,8 @@ func TestWarningsField(t *testing.T) {
 
 		{400, `/can't hold null`, "POST /v1/call/kv/set", `["a",[null]]`, `Prefer: Values = "exact"; x=1`},
 		{200, `/"warnings":.*credentials were not checked`, "GET /v1/call/counter/get", "", "Authorization: Basic YTpi"},
-		{200, `/"warnings":.*header is empty`, "PUT /v1/scripts/m.lua", "return {}", "Idempotency-Key: "},
-		{200, `/"warnings":.*header is empty`, "POST /v1/calls", `{"create":"c","prototype":"kv"}`, "Idempotency-Key: "},
+		{400, `/Idempotency-Key is empty`, "PUT /v1/scripts/m.lua", "return {}", "Idempotency-Key: "},
+		{400, `/Idempotency-Key is empty`, "POST /v1/calls", `{"create":"c","prototype":"kv"}`, "Idempotency-Key: "},
 
 		{200, clean, "POST /v1/call/counter/inc", `[1]`, "X-Syncsh-Trace: 1"},
 		{200, clean, "POST /v1/call/kv/set", `["a",[1,null,3]]`, ""},
@@ -103,8 +100,8 @@ func TestWarningsField(t *testing.T) {
 func TestTwoIdempotencyKeys(t *testing.T) {
 	r, _ := http.NewRequest("POST", "/v1/calls", nil)
 	r.Header["Idempotency-Key"] = []string{"7.1", "7.2"}
-	if o, err := optionsOf(r); err != nil || len(o.warnings) != 1 {
-		t.Errorf("got %+v, %v; want a warning", o, err)
+	if o, err := optionsOf(r); err == nil {
+		t.Errorf("got %+v, want an error", o)
 	}
 }
 
