@@ -118,7 +118,7 @@ var specCases = []struct {
 	{name: "an ignored warning under --strict", body: `after(5, function() end)`, args: "--strict --ignore unfinished-task", wantText: "passed"},
 	{name: "a spec left out under --strict", files: sources{"tests/b_spec.lua": specWithOneTest("")}, args: "--strict", wantCode: 1, wantText: "spec-not-run"},
 	{name: "an unknown code", args: "--ignore no-such", wantText: "unknown-code"},
-	{name: "a script's warning", body: `a:m()`, files: sources{"a.lua": "local A = object 'a'\n---@private\nfunction A.replicated:m() end"}, wantText: "@private has no effect"},
+	{name: "a script's warning", body: `a:m()`, files: sources{"a.lua": "local A = object('a', {strict = false})\n---@private\nfunction A.replicated:m() end"}, wantText: "@private has no effect"},
 
 	{name: "assertions that never run", body: `for _, v in ipairs({a = 1}) do t:equal(v, 2) end`, wantText: "a_spec.lua:1: none of the test's assertions ran"},
 	{name: "assertions that run with one seed", body: `for _ = 1, t.seed do t:equal(1, 1) end`, args: "--strict", wantText: "passed", wantJSON: `"assertions":1`},
