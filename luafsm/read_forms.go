@@ -117,7 +117,7 @@ func (c *code) resultShape(p *program, mt *method) *shape.Results {
 
 func (c *code) readReturns(p *program, mt *method) *shape.Results {
 	if !strings.Contains(mt.doc, "@return") {
-		return &shape.Results{}
+		return nil
 	}
 	a := &c.returns
 	a.mu.Lock()
@@ -129,7 +129,7 @@ func (c *code) readReturns(p *program, mt *method) *shape.Results {
 		a.scripts[mt.script] = &signature.Lazy{Scripts: c.withModules(p, mt.script)}
 	}
 	declared, types := a.scripts[mt.script].Of(mt.script, command.Method{Params: mt.params, Doc: mt.doc, Line: mt.line})
-	return &shape.Results{Returns: declared.Returns, Types: types}
+	return shape.OfResults(declared.Returns, types)
 }
 
 // withModules returns a script and the modules that it requires, directly or not.

@@ -505,10 +505,44 @@ func (d *Decoder) skip(depth int) error {
 		return d.wrong()
 	}
 	for ; err == nil && n > 0; n-- {
-		err = d.skip(depth + 1)
+		if depth == DepthMax || !d.skipShort() {
+			err = d.skip(depth + 1)
+		}
 	}
 	return err
 }
+
+// skipShort is a fast path of skip. It skips the next value if that is complete and its first byte gives its size.
+func (d *Decoder) skipShort() bool {
+	if d.off >= len(d.buf) {
+		return false
+	}
+	size := int(shortSizes[d.buf[d.off]])
+	if size == 0 || size > len(d.buf)-d.off {
+		return false
+	}
+	d.off += size
+	return true
+}
+
+// shortSizes maps a value's first byte to its size, or to 0 if that depends on more.
+var shortSizes = func() (sizes [256]uint8) {
+	for i, kind := range kinds {
+		switch c := byte(i); {
+		case c >= msgpcode.Uint8 && c <= msgpcode.Uint64:
+			sizes[c] = 1 + 1<<(c-msgpcode.Uint8)
+		case c >= msgpcode.Int8 && c <= msgpcode.Int64:
+			sizes[c] = 1 + 1<<(c-msgpcode.Int8)
+		case msgpcode.IsFixedString(c):
+			sizes[c] = 1 + c&msgpcode.FixedStrMask
+		case kind == KindFloat:
+			sizes[c] = 9
+		case kind == KindNil, kind == KindBool, kind == KindInt:
+			sizes[c] = 1
+		}
+	}
+	return sizes
+}()
 
 // Raw skips one value and returns its encoding, which aliases the input.
 func (d *Decoder) Raw() ([]byte, error) {

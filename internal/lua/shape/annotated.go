@@ -25,24 +25,46 @@ func FormOf(t signature.Type, types signature.Types) codec.Form {
 }
 
 // Annotated is the Shape and the Table of a type annotation. It is nil if the type allows no table.
-// It is not safe for concurrent use.
+// It is immutable.
 //
 // In a union, a field with literal values tells the records apart. Unlike in a schema, several tables may
 // remain. The first then decides the form, and the first that declares a table under a key decides that one's.
 type Annotated struct {
 	tables []signature.Type
 	types  signature.Types
-	each   *Annotated // that of all entries, once one has been looked up in a list or a map
+	form   codec.Form
+	flat   bool
+	each   *Annotated // that of all entries of a list or a map, if it has been prepared
 }
 
 // Of returns the shape of a type.
-func Of(t signature.Type, types signature.Types) *Annotated {
+func Of(t signature.Type, types signature.Types) *Annotated { return prepared(t, types, preparedDepth) }
+
+// preparedDepth is the number of nested lists and maps whose entries share a shape. Aliases may be cyclic.
+const preparedDepth = 3
+
+func prepared(t signature.Type, types signature.Types, depth int) *Annotated {
 	steps := stepsMax
-	tables := appendTables(nil, t, types, &steps)
+	a := oneOf(appendTables(nil, t, types, &steps), types)
+	if a == nil || len(a.tables) > 1 || depth == 0 {
+		return a
+	}
+	switch table := &a.tables[0]; {
+	case table.Kind == signature.Record:
+	case table.Exact == nil:
+		a.each = prepared(table.Of[len(table.Of)-1], types, depth-1)
+		a.flat = a.each == nil
+	case table.Kind == signature.List: // a tuple, with the union of its items
+		a.flat = prepared(table.Of[0], types, 0) == nil
+	}
+	return a
+}
+
+func oneOf(tables []signature.Type, types signature.Types) *Annotated {
 	if len(tables) == 0 {
 		return nil
 	}
-	return &Annotated{tables: tables, types: types}
+	return &Annotated{tables: tables, types: types, form: FormOf(tables[0], types)}
 }
 
 // stepsMax limits the traversal of one type, because aliases may be cyclic.
@@ -78,7 +100,7 @@ func (a *Annotated) Table(encoded []byte) Table {
 	if len(possible) == 0 {
 		return nil
 	}
-	return &Annotated{tables: possible, types: a.types}
+	return oneOf(possible, a.types)
 }
 
 // hasOtherTag reports whether an encoded table lacks the literal value that a record requires of one of its fields.
@@ -104,8 +126,11 @@ func (a *Annotated) Form() codec.Form {
 	if a == nil {
 		return codec.AnyForm
 	}
-	return FormOf(a.tables[0], a.types)
+	return a.form
 }
+
+// Flat implements Table.
+func (a *Annotated) Flat() bool { return a.flat }
 
 // Under implements Table.
 func (a *Annotated) Under(key []byte) Shape {
@@ -123,27 +148,18 @@ func (a *Annotated) Under(key []byte) Shape {
 
 // At returns the shape of an entry. Its key is a string, an int for a position, or any other value.
 func (a *Annotated) At(key any) *Annotated {
-	if a == nil {
+	if a == nil || a.flat {
 		return nil
 	}
 	if a.each != nil {
 		return a.each
 	}
 	for _, table := range a.tables {
-		entry := Of(a.entryType(table, key), a.types)
-		if len(a.tables) == 1 && isUniform(table) {
-			a.each = entry
-		}
-		if entry != nil {
+		if entry := Of(a.entryType(table, key), a.types); entry != nil {
 			return entry
 		}
 	}
 	return nil
-}
-
-// isUniform reports whether all entries of a table have the same type.
-func isUniform(table signature.Type) bool {
-	return table.Kind != signature.Record && table.Exact == nil
 }
 
 // entryType returns the type of a table's entry, or "any".
@@ -190,15 +206,31 @@ func (a *Annotated) IsOptionalField(key any) bool {
 	})
 }
 
-// Results is the Shape of the array that holds a method's results.
+// Results is the Shape of the array that holds a method's results. It is nil if none is declared as a table.
+// It is immutable.
 type Results struct {
-	Returns []signature.Field
-	Types   signature.Types
+	shapes []*Annotated
+	more   *Annotated // that of any further results
+}
+
+// OfResults returns the shape of a method's results.
+func OfResults(returns []signature.Field, types signature.Types) *Results {
+	r := &Results{}
+	for _, f := range returns {
+		r.shapes = append(r.shapes, Of(f.Type, types))
+	}
+	if !slices.ContainsFunc(r.shapes, func(a *Annotated) bool { return a != nil }) {
+		return nil
+	}
+	if last := len(returns) - 1; returns[last].Name == "..." {
+		r.more = r.shapes[last]
+	}
+	return r
 }
 
 // Table implements Shape.
 func (r *Results) Table([]byte) Table {
-	if len(r.Returns) == 0 {
+	if r == nil {
 		return nil
 	}
 	return r
@@ -207,8 +239,14 @@ func (r *Results) Table([]byte) Table {
 // Form implements Table.
 func (r *Results) Form() codec.Form { return codec.ListForm }
 
+// Flat implements Table.
+func (r *Results) Flat() bool { return false }
+
 // Under implements Table.
 func (r *Results) Under(key []byte) Shape {
 	position := codec.NewReader(key)
-	return Of(signature.Signature{Params: r.Returns}.Param(int(position.Int())-1).Type, r.Types)
+	if i := int(position.Int()) - 1; i < len(r.shapes) {
+		return r.shapes[i]
+	}
+	return r.more
 }

@@ -19,6 +19,8 @@ type Shape interface {
 // A Table describes one table.
 type Table interface {
 	Form() codec.Form
+	// Flat is true only if no table is declared in it.
+	Flat() bool
 	// Under returns the shape of the entry with an encoded key.
 	Under(key []byte) Shape
 }
@@ -117,12 +119,15 @@ func (w *rewriter) table(t Table) {
 }
 
 func (w *rewriter) array(t Table) {
-	head := w.offset()
+	head, whole := w.offset(), w.r
 	n := w.r.Len()
 	form := t.Form()
 	toMap := !IsArray(form, true, n, n)
 	if toMap {
 		w.replaceHead(head, form, n)
+	} else if t.Flat() {
+		w.skip(whole)
+		return
 	}
 	for i := 1; i <= n; i++ {
 		key := codec.AppendInt(w.index[:0], int64(i))
@@ -135,12 +140,15 @@ func (w *rewriter) array(t Table) {
 }
 
 func (w *rewriter) mapping(t Table) {
-	head := w.offset()
+	head, whole := w.offset(), w.r
 	form := t.Form()
 	isList := form == codec.ListForm && w.r.IsSequence()
 	n := w.r.MapLen()
 	if isList || (n == 0 && (form == codec.ListForm || form == codec.KeyedForm)) {
 		w.replaceHead(head, form, n)
+	} else if t.Flat() {
+		w.skip(whole)
+		return
 	}
 	for range n {
 		start := w.offset()
@@ -150,6 +158,12 @@ func (w *rewriter) mapping(t Table) {
 		}
 		w.entry(t, key)
 	}
+}
+
+// skip continues after the table that a reader is at. That is much faster than reading its entries.
+func (w *rewriter) skip(table codec.Reader) {
+	w.r = table
+	w.r.Raw()
 }
 
 // replaceHead replaces the header that has been read since an offset.

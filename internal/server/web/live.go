@@ -30,8 +30,8 @@ type liveQuery struct {
 	segments []string // URL path segments, instead of body
 
 	d          *description
-	declared   shape.Results // empty unless the current result depends on it
-	usesParams bool          // the arguments depend on d
+	declared   *shape.Results // nil unless the current result depends on it
+	usesParams bool           // the arguments depend on d
 	// invalid says why the request does not fit d. The watch then runs only for its progress,
 	// and the client is sent this error in place of its results.
 	invalid error
@@ -214,7 +214,7 @@ func (st *stream) result(u *watch.Update) ([]byte, error) {
 			return st.failed(u.Index, err), nil
 		}
 		r := new(record).raw(`{"kind":"result","index":`).number(u.Index).raw(`,"values":[`)
-		for i, value := range elements(shape.Apply(res.Values, &st.live.declared)) {
+		for i, value := range elements(shape.Apply(res.Values, st.live.declared)) {
 			if i > 0 {
 				r.raw(",")
 			}
@@ -248,7 +248,7 @@ func lastIndex(updates []*watch.Update) (index uint64) {
 // returns false if they are needed but can't be read.
 func (st *stream) reshape(res client.Result) bool {
 	q := st.live
-	q.declared = shape.Results{}
+	q.declared = nil
 	if !dependOnShape(res.Values, st.o.exact) {
 		return true
 	}

@@ -78,13 +78,13 @@ func (a *account) reshape(ctx context.Context, j *job, res client.Result) {
 	}
 }
 
-// results returns the shape of a method's results, which is empty if the method is unknown.
-func (d *description) results(method string) shape.Results {
+// results returns the shape of a method's results, or nil if the method is unknown.
+func (d *description) results(method string) *shape.Results {
 	_, declared, err := d.method(method)
 	if err != nil {
-		return shape.Results{}
+		return nil
 	}
-	return shape.Results{Returns: declared.Returns, Types: d.types()}
+	return shape.OfResults(declared.Returns, d.types())
 }
 
 // dependOnShape reports whether annotations could change how a result's values are written. In the plain form,
