@@ -166,7 +166,7 @@ func TestReturnShapesResults(t *testing.T) {
 		session := r.openSession()
 		twin.openSession()
 		send := func(serial uint64, method string) (result string) {
-			cmd := command.AppendCall(nil, session, serial, "crm", method, args())
+			cmd := sessionCall(session, serial, 0, "crm", method)
 			twin.apply(cmd)
 			entry := raft.Entry{Index: r.m.Index() + 1, Span: 1, Kind: raft.EntryBatch, Data: batch(r.clock, r.seed, cmd)}
 			r.m.Apply(entry, &Results{Each: func(_ int, b []byte) {
