@@ -14,12 +14,6 @@ import (
 // It is not the code of a diagnostic.
 const IgnoreSchema diag.Code = "schema"
 
-// CanSuspend reports whether the cluster may have schemas to suspend.
-func CanSuspend(ctx context.Context, c *client.Client) bool {
-	s, err := c.NodeStatus(ctx)
-	return err != nil || s.Machine >= command.Suspend.Since()
-}
-
 // Suspending is like Over, but scans no data. It suspends the checks of each script that would need a scan.
 type Suspending struct {
 	Over
