@@ -154,7 +154,7 @@ func (s *timerStress) resolveAtOnce(action command.TimerAction) {
 }
 
 func (s *timerStress) deploy(source string) {
-	_, _, err := s.cl.Deploy(s.ctx, []client.Script{{Name: "orders.lua", Source: source}})
+	_, _, err := s.cl.Deploy(client.Ignoring(s.ctx, "broken-timer"), []client.Script{{Name: "orders.lua", Source: source}})
 	s.must(err)
 }
 

@@ -7,6 +7,8 @@ work:arm(0, "fire") work:arm(0.5, "gone")'
 migrated=("$here"/machine2/v2/{accounts,tenant,work}.lua)
 if [ "$machine" = 2 ]; then
 	migrated+=("$here/machine2/v2/bonus.lua") # later versions reject its use of an object in mid-migration
+elif [ "$machine" -ge 15 ]; then
+	migrated+=(--ignore broken-timer) # the timer "gone" is meant to lose its method
 fi
 ./syncsh deploy "${migrated[@]}" &
 deploy=$!
