@@ -28,12 +28,16 @@ const (
 // never changes line numbers.
 func (p Program) Script(env Environment) string {
 	src := strings.Join(p.Lines, "\n") + "\n"
+	onCopy := strings.ReplaceAll(src, "local state = self", "local state = copy(self)")
 	switch env {
 	case Replicated:
+		if strings.Contains(src, "pcall(") { // unlike Lua's, it would take back writes to self
+			src = onCopy
+		}
 		return strings.ReplaceAll(src, "X.kind:", "X.replicated:")
 	// A query can't modify self, so the query variant of the program works on a copy of self.
 	case Query:
-		return strings.ReplaceAll(strings.ReplaceAll(src, "X.kind:", "X.query:"), "local state = self", "local state = copy(self)")
+		return strings.ReplaceAll(onCopy, "X.kind:", "X.query:")
 	}
 	return strings.Replace(strings.ReplaceAll(src, "X.kind:", "X:"), `object "p"`, "{}", 1) + "return X\n"
 }
