@@ -13,9 +13,9 @@ import (
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/cli/bench"
 	"github.com/syncsh/syncsh/internal/cli/doctor"
+	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/cli/render"
 	"github.com/syncsh/syncsh/internal/cli/repl"
-	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/status"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 )
@@ -49,14 +49,14 @@ to the cluster.`,
 			}
 			values := make([]lua.LValue, len(args))
 			for i, a := range args {
-				if values[i], err = shell.ParseArg(a); err != nil {
+				if values[i], err = luatext.ParseArg(a); err != nil {
 					return usage("--arg %s: %v", a, err)
 				}
 				if values[i] != lua.LString(a) {
 					warnOfEscapes("--arg: ", a)
 				}
 			}
-			if o.Args, err = shell.GoValues(values); err != nil {
+			if o.Args, err = luatext.GoValues(values); err != nil {
 				return err
 			}
 			bar := newBar(json)

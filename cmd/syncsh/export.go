@@ -10,8 +10,8 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/cli/importexport"
+	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/cli/scan"
-	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/diag"
@@ -49,7 +49,7 @@ that would run as a formula. 'syncsh import --apostrophes strip' removes it.`,
 		} else if format != importexport.JSONLines {
 			return usage("--format %s: expected jsonl or csv (csv can't be combined with --json)", format)
 		}
-		if x.Object, x.Path, err = shell.StatePath(args[0]); err != nil {
+		if x.Object, x.Path, err = luatext.StatePath(args[0]); err != nil {
 			return err
 		}
 		clearBar := func() {}

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/syncsh/syncsh/client"
-	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/server/history"
 	"github.com/syncsh/syncsh/luafsm"
@@ -20,7 +20,7 @@ type BlamedCall struct {
 	Path      string `json:"path,omitempty"`      // the path or its changed descendant; empty if several changed
 	Value     *any   `json:"value,omitempty"`     // the value after the call
 	Migration bool   `json:"migration,omitempty"` // the tick ran a migration step, not a timer
-	shell.LogCommand
+	luatext.LogCommand
 	Values  []BlamedValue `json:"values"`
 	Omitted int           `json:"values_left_out,omitempty"`
 }
@@ -35,18 +35,18 @@ type BlamedValue struct {
 // blamedOf decodes a change at or below the given state path.
 func blamedOf(place string, c history.Changed) (b BlamedCall, err error) {
 	b = BlamedCall{Index: c.Index, Clock: c.Clock, Omitted: c.Omitted}
-	if b.LogCommand, err = shell.DecodeLogCommand(c.Command); err != nil {
+	if b.LogCommand, err = luatext.DecodeLogCommand(c.Command); err != nil {
 		return b, err
 	}
 	b.Migration = c.Migrated && b.Kind == "tick"
 	if t := c.Timer; t != nil {
-		if b.LogCommand, err = shell.DecodeLogCommand(command.AppendCall(nil, 0, 0, t.Object, t.Method, t.Args)); err != nil {
+		if b.LogCommand, err = luatext.DecodeLogCommand(command.AppendCall(nil, 0, 0, t.Object, t.Method, t.Args)); err != nil {
 			return b, err
 		}
 		b.Kind = command.Tick.String()
 	}
 	for _, write := range c.Writes {
-		where, text, plain, err := shell.PlaceValue(place, write.Path, write.Value)
+		where, text, plain, err := luatext.PlaceValue(place, write.Path, write.Value)
 		if err != nil {
 			return b, err
 		}
@@ -85,7 +85,7 @@ type BlameResult struct {
 // FindBlame returns the last n calls, up to index upTo, that changed the given state path.
 func (p *History) FindBlame(ctx context.Context, place string, upTo uint64, n int) (BlameResult, error) {
 	result := BlameResult{Calls: []BlamedCall{}}
-	o, err := shell.WatchPlace(place)
+	o, err := luatext.WatchPlace(place)
 	if err != nil {
 		return result, err
 	}

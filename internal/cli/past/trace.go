@@ -5,19 +5,19 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/cli/render"
 	"github.com/syncsh/syncsh/internal/cli/repl"
-	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/command"
 )
 
 // A TracedCall is the result of "syncsh trace".
 type TracedCall struct {
-	Index    uint64           `json:"index"`
-	Clock    int64            `json:"clock_ms"`
-	Verified bool             `json:"verified"` // by a later snapshot
-	Command  shell.LogCommand `json:"command"`
-	shell.ReplayedCommand
+	Index    uint64             `json:"index"`
+	Clock    int64              `json:"clock_ms"`
+	Verified bool               `json:"verified"` // by a later snapshot
+	Command  luatext.LogCommand `json:"command"`
+	luatext.ReplayedCommand
 }
 
 // callRunesMax limits the command's text in the first line of a trace.
@@ -30,7 +30,7 @@ func (p *History) TraceCall(ctx context.Context, index uint64, f repl.TraceFlags
 		return nil, err
 	}
 	out := &TracedCall{Index: index, Clock: logged.Clock}
-	if out.Command, err = shell.DecodeLogCommand(logged.Command); err != nil {
+	if out.Command, err = luatext.DecodeLogCommand(logged.Command); err != nil {
 		return nil, err
 	}
 	if out.Verified, err = p.Check(ctx, index); err != nil {
@@ -41,7 +41,7 @@ func (p *History) TraceCall(ctx context.Context, index uint64, f repl.TraceFlags
 	if err != nil {
 		return nil, err
 	}
-	if out.ReplayedCommand, err = shell.Replayed(out.Command, traced, o); err != nil {
+	if out.ReplayedCommand, err = luatext.Replayed(out.Command, traced, o); err != nil {
 		return nil, err
 	}
 	text := fmt.Sprintf("%.*s", callRunesMax, out.Command.Text)

@@ -1,7 +1,7 @@
 package rehearse
 
 import (
-	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/diag"
 	"github.com/syncsh/syncsh/internal/server/history"
 )
@@ -90,13 +90,13 @@ type (
 		First struct {
 			Index uint64 `json:"index"`
 			Clock int64  `json:"clock_ms"`
-			shell.LogCommand
+			luatext.LogCommand
 			Was string `json:"was"`
 			Is  string `json:"is"`
 
-			Paths        []shell.ChangedPlace `json:"paths,omitempty"`
-			PathsLeftOut uint64               `json:"paths_left_out,omitempty"`
-			PathsError   string               `json:"paths_error,omitempty"`
+			Paths        []luatext.ChangedPlace `json:"paths,omitempty"`
+			PathsLeftOut uint64                 `json:"paths_left_out,omitempty"`
+			PathsError   string                 `json:"paths_error,omitempty"`
 		} `json:"first"`
 	}
 )
@@ -124,7 +124,7 @@ func (v Verdict) JSON() any {
 		}
 	}
 	for _, f := range r.Pending.Failures {
-		out.Pending.Failures = append(out.Pending.Failures, timerFailureJSON{f.Method, f.Error, f.Timers, shell.ResultText(f.Result)})
+		out.Pending.Failures = append(out.Pending.Failures, timerFailureJSON{f.Method, f.Error, f.Timers, luatext.ResultText(f.Result)})
 	}
 	if g := r.Migration; g != nil {
 		out.Migration = migrationOf(g)
@@ -134,9 +134,9 @@ func (v Verdict) JSON() any {
 		for _, d := range m.Differences {
 			dj := differenceJSON{Kind: string(d.Kind), Error: d.Error, Calls: d.Calls}
 			dj.First.Index, dj.First.Clock = d.Index, d.Clock
-			dj.First.LogCommand, _ = shell.DecodeLogCommand(d.Command)
-			dj.First.Was, dj.First.Is = shell.ResultTexts(d.Was, d.Is)
-			dj.First.Paths, _ = shell.ChangedPlaces(d.Paths) // the state machine encoded them
+			dj.First.LogCommand, _ = luatext.DecodeLogCommand(d.Command)
+			dj.First.Was, dj.First.Is = luatext.ResultTexts(d.Was, d.Is)
+			dj.First.Paths, _ = luatext.ChangedPlaces(d.Paths) // the state machine encoded them
 			dj.First.PathsLeftOut = d.PathsLeftOut
 			if d.PathsErr != nil {
 				dj.First.PathsError = d.PathsErr.Error()

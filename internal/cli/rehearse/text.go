@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/cli/render"
-	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/diag"
 	"github.com/syncsh/syncsh/internal/server/history"
@@ -115,7 +115,7 @@ func writePending(w io.Writer, p history.PendingTimers, migrates bool) {
 	}
 	fmt.Fprintln(w)
 	for _, f := range p.Failures {
-		fmt.Fprintf(w, "%7d x %s: %s\n      %s\n        is  %s\n", f.Timers, history.FailsNow, f.Error, f.Method, shell.ResultText(f.Result))
+		fmt.Fprintf(w, "%7d x %s: %s\n      %s\n        is  %s\n", f.Timers, history.FailsNow, f.Error, f.Method, luatext.ResultText(f.Result))
 	}
 	if len(p.Differences) > 0 {
 		fmt.Fprintf(w, "other state after the pending timers (deployed -> new scripts):\n%s\n", strings.Join(p.Differences, "\n"))
@@ -182,7 +182,7 @@ func someObjects(names []string) string {
 }
 
 func writeDifference(w io.Writer, d *history.Difference) error {
-	call, err := shell.DecodeLogCommand(d.Command)
+	call, err := luatext.DecodeLogCommand(d.Command)
 	if err != nil {
 		return err
 	}
@@ -195,7 +195,7 @@ func writeDifference(w io.Writer, d *history.Difference) error {
 	switch {
 	case d.Kind == history.OtherEvents:
 	case d.Kind != history.OtherState:
-		was, is := shell.ResultTexts(d.Was, d.Is)
+		was, is := luatext.ResultTexts(d.Was, d.Is)
 		fmt.Fprintf(w, "%swas %s\n%sis  %s\n", indent, was, indent, is)
 		if was == is {
 			fmt.Fprintf(w, "%sthey differ in a part that is not shown, or one has a list where the other has a map\n", indent)
@@ -205,7 +205,7 @@ func writeDifference(w io.Writer, d *history.Difference) error {
 	case len(d.Paths) == 0:
 		fmt.Fprintf(w, "%sonly events or timers differ, or whether a table counts as a list\n", indent)
 	}
-	places, err := shell.ChangedPlaces(d.Paths[:min(len(d.Paths), pathsShown)])
+	places, err := luatext.ChangedPlaces(d.Paths[:min(len(d.Paths), pathsShown)])
 	for _, c := range places {
 		fmt.Fprintf(w, "%s%s  %s\n", indent, c.Path, c.Values())
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
 	"github.com/syncsh/syncsh/internal/command"
@@ -135,7 +136,7 @@ func TestWatchArguments(t *testing.T) {
 // other language must get no hint.
 func TestValidLuaRuns(t *testing.T) {
 	c, _, out := newTestConsole(t)
-	c.pretty = &shell.Pretty{}
+	c.pretty = &luatext.Pretty{}
 	for _, tc := range []struct{ input, want string }{
 		{"ttl = 5\nttl", "5\n"},
 		{"set = function(x) return x end\nset(6)", "6\n"},

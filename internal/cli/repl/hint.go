@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
@@ -22,7 +23,7 @@ func (t *terminal) Paint(line []rune, pos int) []rune {
 	out := t.cells.shown(line)
 	open, _ := t.open.Load().(string)
 	if t.colours && (open != "" || !strings.HasPrefix(strings.TrimSpace(out), ".")) {
-		out = shell.HighlightAfter(open, out, func(name string) bool { _, ok := t.console.Session.Object(name); return ok })
+		out = luatext.HighlightAfter(open, out, func(name string) bool { _, ok := t.console.Session.Object(name); return ok })
 	}
 	out = strings.ReplaceAll(out, "\n", "\r\n")
 	if end { // a submitted line keeps its colours but has no hint

@@ -3,7 +3,7 @@ package repl
 import (
 	"testing"
 
-	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 )
@@ -34,12 +34,12 @@ func TestHint(t *testing.T) {
 
 func TestColoursContinueOnTheNextLine(t *testing.T) {
 	for earlier, want := range map[string]string{
-		"x = [=[ ]]": tty.Paint(shell.ColourString, "a ]=]") + " b",
-		"f( --[=[":   tty.Paint(shell.ColourComment, "a ]=]") + " b",
+		"x = [=[ ]]": tty.Paint(luatext.ColourString, "a ]=]") + " b",
+		"f( --[=[":   tty.Paint(luatext.ColourComment, "a ]=]") + " b",
 		"f( -- [=[":  "a ]=] b",
 	} {
 		c := Console{pending: []string{earlier}}
-		if got := shell.HighlightAfter(c.openText(), "a ]=] b", nil); got != want {
+		if got := luatext.HighlightAfter(c.openText(), "a ]=] b", nil); got != want {
 			t.Errorf("after %q: got %q, want %q", earlier, got, want)
 		}
 	}

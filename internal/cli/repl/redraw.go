@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/internal/cli/clierr"
-	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 )
 
@@ -61,7 +61,7 @@ func (c *Console) redraw(ctx context.Context, period time.Duration, expr string)
 		}
 		lines := []string{fmt.Sprintf("every %v: %s  %s  Ctrl-C to stop", period, expr, time.Now().Format(time.TimeOnly))}
 		if err != nil {
-			lines = append(lines, strings.Split(shell.ErrorText(err, false), "\n")...)
+			lines = append(lines, strings.Split(luatext.ErrorText(err, false), "\n")...)
 		} else {
 			lines = append(lines, p.Lines(values)...)
 		}
@@ -137,9 +137,9 @@ func Repeat(ctx context.Context, more, inPlace bool, f func(w io.Writer) error) 
 		case err != nil && first:
 			return err
 		case err != nil && inPlace:
-			fmt.Fprintf(&text, "%s  %s\n", time.Now().Format(time.TimeOnly), shell.ErrorText(err, false))
+			fmt.Fprintf(&text, "%s  %s\n", time.Now().Format(time.TimeOnly), luatext.ErrorText(err, false))
 		case err != nil:
-			fmt.Fprintln(tty.Stderr, shell.ErrorText(err, false))
+			fmt.Fprintln(tty.Stderr, luatext.ErrorText(err, false))
 		}
 		first = false
 		if inPlace {

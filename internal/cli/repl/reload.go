@@ -14,6 +14,7 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/cli/deploy"
+	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
@@ -108,7 +109,7 @@ func (r *reloader) run(ctx context.Context) {
 		}
 		handled = state
 		if err != nil {
-			fmt.Fprintf(r.console.err, "not deployed: %s%s\n", shell.ErrorText(err, false), shell.DeployPlace(err))
+			fmt.Fprintf(r.console.err, "not deployed: %s%s\n", luatext.ErrorText(err, false), shell.DeployPlace(err))
 			r.adviseMissing()
 			r.adviseRename(ctx, err, scripts)
 			r.adviseStartingOver(ctx, err)
@@ -207,7 +208,7 @@ func (r *reloader) reload(ctx context.Context, scripts []command.Script, saved m
 		stale := r.console.Session.RenewModules(ctx) // first, so that it is done when the deploy is announced
 		err = r.console.deploy(ctx, r.console.node, changed)
 		if stale != nil && err == nil {
-			fmt.Fprintf(r.console.err, "the prompt keeps its old modules: %s\n", shell.ErrorText(stale, false))
+			fmt.Fprintf(r.console.err, "the prompt keeps its old modules: %s\n", luatext.ErrorText(stale, false))
 		}
 	}
 	if err == nil {

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
@@ -123,7 +124,7 @@ func runTerminal(ctx context.Context, conf Config) error {
 	}
 	defer t.history.file.Close()
 	s := shell.New(shell.Config{Cluster: conf.Node, User: conf.User, Timeout: conf.Timeout, Mode: conf.Mode, JSON: conf.JSON, Out: t.out, Err: t.err, KeepGoing: true,
-		Pretty: &shell.Pretty{Width: screenWidth, Colours: t.colours && !redirected}})
+		Pretty: &luatext.Pretty{Width: screenWidth, Colours: t.colours && !redirected}})
 	defer func() { // Close can block on a timer's external command; let a second signal force an exit
 		_ = Interruptible(ctx, func(context.Context) error { s.Close(); return nil })
 	}()
@@ -403,7 +404,7 @@ func interrupted(interrupts <-chan os.Signal) bool {
 
 // report prints an error with its source line, traceback and advice, where available.
 func (t *terminal) report(err error) {
-	text := shell.ErrorText(err, t.console.Session.JSON.Load())
+	text := luatext.ErrorText(err, t.console.Session.JSON.Load())
 	if failed, ok := errors.AsType[*command.Error](err); ok && failed.Code == command.CodeScript { // another client may have redeployed the script
 		ctx, cancel := context.WithTimeout(context.Background(), shell.CompleteTimeout)
 		t.console.Session.Refresh(ctx) // on failure, the cached source is shown
@@ -416,7 +417,7 @@ func (t *terminal) report(err error) {
 	if place != "" {
 		text += "\n" + place
 	}
-	text += shell.TracebackLines(err)
+	text += luatext.TracebackLines(err)
 	if advice := t.console.advice(err); advice != "" {
 		text += "\n" + advice
 	}

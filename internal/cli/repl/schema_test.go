@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/cli/luatext"
 )
 
 const tillScript = `---@alias Coin 1|2
@@ -72,7 +72,7 @@ func TestAdviceToStartOver(t *testing.T) {
 			err = r.reload(t.Context(), scripts, saved)
 		}
 		if err != nil {
-			output = shell.ErrorText(err, false) + "\n"
+			output = luatext.ErrorText(err, false) + "\n"
 			r.adviseStartingOver(t.Context(), err)
 		}
 		return output + p.out.Take()

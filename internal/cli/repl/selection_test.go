@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
 	"github.com/syncsh/syncsh/internal/codec"
@@ -42,7 +43,7 @@ type shopPrompt struct {
 	onPage func(q command.SelectQuery) []byte
 }
 
-func newShopPrompt(t *testing.T, pretty *shell.Pretty) *shopPrompt {
+func newShopPrompt(t *testing.T, pretty *luatext.Pretty) *shopPrompt {
 	e, err := StartEmbedded(t.Context(), service.Config{})
 	if err != nil {
 		t.Fatal(err)
@@ -93,7 +94,7 @@ func TestTableListsASelection(t *testing.T) {
 
 func TestTableReadsALargeSelectionFromOneVersion(t *testing.T) {
 	effort.Long(t)
-	p := newShopPrompt(t, &shell.Pretty{Width: func() int { return 80 }})
+	p := newShopPrompt(t, &luatext.Pretty{Width: func() int { return 80 }})
 	p.check("for _ = 1, 11 do shop:fill(1000, 0) end", "")
 	p.check(".table of.cid n", "50 50 (the first 50 rows; .page shows more)")
 	p.check(".all", "11000 11000 (11000 rows)")

@@ -11,7 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/syncsh/syncsh/internal/cli/clierr"
-	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/cli/sqlquery"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
@@ -42,7 +42,7 @@ func ParseNames(texts []string) (names []Name, err error) {
 
 func parseName(text string) (n Name, err error) {
 	rest, all := strings.CutPrefix(text, sqlquery.AllInstances)
-	if n.object, n.path, err = shell.StatePath(rest); err != nil {
+	if n.object, n.path, err = luatext.StatePath(rest); err != nil {
 		return n, err
 	}
 	if len(n.path) == 0 {

@@ -7,6 +7,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/cli/dialect"
 	"github.com/syncsh/syncsh/internal/command"
 )
 
@@ -41,7 +42,7 @@ func (s *Session) luaActingAs(l *lua.LState) int {
 	}
 	defer func(was *Process) { t.proc = was }(t.proc)
 	t.proc = view
-	return returnCall(l, f, Args(l, 3)...)
+	return dialect.ReturnCall(l, f, Args(l, 3)...)
 }
 
 // A coroutineContext is the context of the task that last resumed a coroutine. It also holds the
@@ -50,6 +51,9 @@ type coroutineContext struct {
 	context.Context
 	creator *Process
 }
+
+// Unwrap implements dialect.Wrapper.
+func (c coroutineContext) Unwrap() context.Context { return c.Context }
 
 // enterCoroutine prepares to resume thread, which acts for the user that it was created for.
 // The caller must restore t.proc afterwards.

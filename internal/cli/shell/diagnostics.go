@@ -1,49 +1,30 @@
 package shell
 
 import (
-	"fmt"
 	"strings"
 
 	lua "github.com/yuin/gopher-lua"
 
+	"github.com/syncsh/syncsh/internal/cli/dialect"
 	"github.com/syncsh/syncsh/internal/diag"
 	"github.com/syncsh/syncsh/internal/lua/lint"
 )
 
-// A Position is a line of client code. The zero value stands for an unknown one.
-type Position struct {
-	File string
-	Line int
-}
-
-// String returns the prefix of an error message, such as "app.lua:12: ".
-func (p Position) String() string {
-	if p.Line == 0 {
-		return ""
-	}
-	return fmt.Sprintf("%s:%d: ", p.File, p.Line)
-}
-
-// Diagnostic returns a diagnostic about this line.
-func (p Position) Diagnostic(code diag.Code, format string, args ...any) diag.Diagnostic {
-	return diag.New(code, format, args...).At(p.File, p.Line, 0)
-}
-
 // DefinitionOf returns the first line of a Lua function.
-func DefinitionOf(fn *lua.LFunction) Position {
-	return Position{fn.Proto.SourceName, fn.Proto.LineDefined}
+func DefinitionOf(fn *lua.LFunction) dialect.Position {
+	return dialect.Position{File: fn.Proto.SourceName, Line: fn.Proto.LineDefined}
 }
 
 // CallerOf returns the line that the innermost Lua function is running. It looks past Go
 // functions, such as pcall.
-func CallerOf(l *lua.LState) Position {
+func CallerOf(l *lua.LState) dialect.Position {
 	const levelsMax = 8
 	for level := 1; level < levelsMax; level++ {
-		if at := (host{l}).position(level); at.Line > 0 {
+		if at := (dialect.Host{LState: l}).Position(level); at.Line > 0 {
 			return at
 		}
 	}
-	return Position{}
+	return dialect.Position{}
 }
 
 // A reporter passes on each diagnostic about client code once, unless the user has silenced it.
@@ -105,7 +86,7 @@ func (s *Session) newReporter() *reporter {
 func (s *Session) Review(file string, line int, code string) {
 	s.reporter.honour(file, line, code)
 	for _, f := range lint.EscapesIn(code) {
-		s.Report(Position{file, max(line, 1) + f.Line - 1}.Diagnostic(diag.UnknownEscape, "%s", f.Text).AsWarning())
+		s.Report(dialect.Position{File: file, Line: max(line, 1) + f.Line - 1}.Diagnostic(diag.UnknownEscape, "%s", f.Text).AsWarning())
 	}
 }
 
@@ -115,7 +96,7 @@ func (s *Session) Report(d diag.Diagnostic) { s.reporter.add(d) }
 
 // Ignores reports whether Config.Policy or a comment silences a code at a position. It must be
 // called from a task.
-func (s *Session) Ignores(code diag.Code, at Position) bool {
+func (s *Session) Ignores(code diag.Code, at dialect.Position) bool {
 	return s.reporter.collector.Silences(at.Diagnostic(code, ""))
 }
 

@@ -1,6 +1,6 @@
-// Package shell runs client-side Lua, in which a cluster's objects are globals, and formats
-// values and errors as text. It needs no terminal or node, and builds for js/wasm. Package
-// repl provides the terminal.
+// Package shell runs client-side Lua, in which a cluster's objects are globals. It needs no
+// terminal or node, and builds for js/wasm. Package repl provides the terminal, and package
+// luatext formats values and errors.
 //
 // # Guarantees
 //
@@ -26,7 +26,7 @@
 //
 // # .table is frozen
 //
-// The command .table keeps the clauses that it has (tableclauses.go), since scripts rely on them,
+// The command .table keeps the clauses that it has (see package records), since scripts rely on them,
 // but it gets no further clause, aggregate or syntax. New kinds of question belong to SQL, in
 // package sqlquery, so that users have one query language to learn.
 //

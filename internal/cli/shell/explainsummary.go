@@ -1,19 +1,11 @@
 package shell
 
 import (
-	"fmt"
 	"strings"
 
 	lua "github.com/yuin/gopher-lua"
 
-	"github.com/syncsh/syncsh/internal/cli/tty"
-)
-
-const (
-	// explainLinesMax is the longest explanation that a terminal shows in full.
-	explainLinesMax = 20
-	// examplesMax is how many lines of each section, and how many changed tables, a summary has.
-	examplesMax = 3
+	"github.com/syncsh/syncsh/internal/cli/luatext"
 )
 
 // A summarized is the full text of an explanation in Session.results, for .all.
@@ -21,92 +13,11 @@ type summarized struct{ text string }
 
 // explanationText returns the text to print. At a terminal, a long one would scroll the result away, so
 // it is summarized.
-func (s *Session) explanationText(x *explanation) string {
-	text := x.text()
-	if s.conf.Pretty == nil || strings.Count(text, "\n") < explainLinesMax {
+func (s *Session) explanationText(x *luatext.Explanation) string {
+	text := x.Text()
+	if s.conf.Pretty == nil || strings.Count(text, "\n") < luatext.ExplainLinesMax {
 		return text
 	}
 	s.results = []lua.LValue{&lua.LUserData{Value: &summarized{text + "\n"}}}
-	return x.summary()
-}
-
-func (x *explanation) text() string {
-	var lines []string
-	for _, part := range x.sections {
-		lines = append(lines, part.format(part.lines)...)
-	}
-	return strings.Join(append(lines, nothingChanged), "\n")
-}
-
-// summary is like text, but has only the first lines of each section, and counts the others.
-func (x *explanation) summary() string {
-	var lines []string
-	for _, part := range x.sections {
-		total := len(part.lines)
-		if part.label == changesLabel && total > examplesMax {
-			total = x.differences()
-		}
-		lines = append(lines, part.format(part.lines[:min(len(part.lines), examplesMax)])...)
-		if total <= examplesMax {
-			continue
-		}
-		lines = append(lines, labelled("", fmt.Sprintf("and %d more", total-examplesMax)))
-		if part.label == changesLabel {
-			lines = append(lines, x.changeCounts()...)
-		}
-	}
-	return strings.Join(append(lines, nothingChanged+"; .page shows more"), "\n")
-}
-
-// changeCounts returns lines that count the changes in each of the objects' fields. Removals have
-// a count of their own, since the examples may not show any.
-func (x *explanation) changeCounts() []string {
-	var fields []string
-	counts := map[string]*changeCount{}
-	for _, c := range x.Changes {
-		if c.byField.total() == 0 {
-			continue
-		}
-		if counts[c.field] == nil {
-			counts[c.field] = new(changeCount)
-			fields = append(fields, c.field)
-		}
-		counts[c.field].add(c.byField.count)
-	}
-	var lines []string
-	for _, field := range fields[:min(len(fields), examplesMax)] {
-		lines = append(lines, field+": "+counts[field].String())
-	}
-	if len(fields) > examplesMax {
-		var others changeCount
-		for _, field := range fields[examplesMax:] {
-			others.add(*counts[field])
-		}
-		lines = append(lines, tty.Count(len(fields)-examplesMax, "other field")+": "+others.String())
-	}
-	if x.LeftOut > 0 {
-		lines = append(lines, fmt.Sprintf("%d more that the node does not list", x.LeftOut))
-	}
-	return section{label: "in all", labelOnce: true}.format(lines)
-}
-
-type changeCount struct{ added, changed, removed int }
-
-func (n *changeCount) add(more changeCount) {
-	n.added += more.added
-	n.changed += more.changed
-	n.removed += more.removed
-}
-
-func (n *changeCount) String() string {
-	var parts []string
-	count := func(number int, verb string) {
-		if number > 0 {
-			parts = append(parts, fmt.Sprint(number, " ", verb))
-		}
-	}
-	count(n.added, "added")
-	count(n.changed, "changed")
-	count(n.removed, "removed")
-	return strings.Join(parts, ", ")
+	return x.Summary()
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
 )
 
@@ -14,7 +15,7 @@ func TestLongPreviewIsSummarizedAtTerminal(t *testing.T) {
 		for i = 1, 1200 do kv.data[i] = i end
 		for i = 1, 30 do print(i) end
 		return "done"`}
-	preview := func(pretty *Pretty) (*Session, string) {
+	preview := func(pretty *luatext.Pretty) (*Session, string) {
 		out := shelltest.NewBuffer()
 		s := New(Config{Cluster: shelltest.New(), Out: out, Err: out, Pretty: pretty})
 		t.Cleanup(s.Close)
@@ -28,7 +29,7 @@ func TestLongPreviewIsSummarizedAtTerminal(t *testing.T) {
 		t.Errorf("without a terminal: got %d changes, and the end %q; want 1000, and a count of the rest", got, piped[len(piped)-60:])
 	}
 
-	s, got := preview(&Pretty{Width: func() int { return 80 }})
+	s, got := preview(&luatext.Pretty{Width: func() int { return 80 }})
 	const want = `printed  1
 printed  2
 printed  3

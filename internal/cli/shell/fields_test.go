@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/cli/scan"
 	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
 	"github.com/syncsh/syncsh/internal/command"
@@ -42,7 +43,7 @@ func (c *meteredCluster) Do(op wire.Op, mode wire.Mode, timeout time.Duration, p
 	})
 }
 
-func inventorySession(t *testing.T, pretty *Pretty) (*Session, *meteredCluster, func(string) string) {
+func inventorySession(t *testing.T, pretty *luatext.Pretty) (*Session, *meteredCluster, func(string) string) {
 	t.Helper()
 	c, out := &meteredCluster{Cluster: shelltest.New()}, shelltest.NewBuffer()
 	if _, _, err := c.Deploy(context.Background(), []command.Script{{Name: "inv.lua", Source: inventoryScript}}); err != nil {
@@ -121,9 +122,9 @@ func TestLargeTablesPrintLikeCopies(t *testing.T) {
 }
 
 func TestTerminalShowsFirstPage(t *testing.T) {
-	s, c, input := inventorySession(t, &Pretty{Width: func() int { return 80 }})
+	s, c, input := inventorySession(t, &luatext.Pretty{Width: func() int { return 80 }})
 	for _, src := range []string{"inv", "inv.rows"} {
-		if got := input(src); !strings.Contains(got, cutText) || c.responseBytes.Load() > 2*scan.PageBytes {
+		if got := input(src); !strings.Contains(got, luatext.CutText) || c.responseBytes.Load() > 2*scan.PageBytes {
 			t.Errorf("%s: read %d bytes for %.200q", src, c.responseBytes.Load(), got)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 
 	"github.com/syncsh/syncsh/internal/api"
+	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/cli/scan"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
@@ -33,7 +34,7 @@ func (s *Session) printTables(name string) {
 	switch {
 	case hasCode(err, command.CodeDenied), s.sched.current.ctx.Err() != nil:
 	case err != nil:
-		s.writeLine("  the tables can't be listed: " + ErrorText(err, false))
+		s.writeLine("  the tables can't be listed: " + luatext.ErrorText(err, false))
 	case len(tables) > 0:
 		s.writeLine(tty.WrapParagraphs("  tables: "+strings.Join(tables, ", "), s.conf.Pretty.Columns()))
 	}

@@ -8,6 +8,7 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
+	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/diag"
 )
 
@@ -72,7 +73,7 @@ func (s *Session) runCleanups(t *task) {
 			return
 		}
 		if err != nil {
-			s.Report(diag.New(diag.LostError, "the cleanup after the interrupt failed: %s", ErrorText(s.luaError(err), false)))
+			s.Report(diag.New(diag.LostError, "the cleanup after the interrupt failed: %s", luatext.ErrorText(s.luaError(err), false)))
 		}
 	}
 }

@@ -1,92 +1,16 @@
 package shell
 
 import (
-	"context"
-	"encoding/json"
-	"errors"
-	"fmt"
-	"strings"
-
 	lua "github.com/yuin/gopher-lua"
 
-	"github.com/syncsh/syncsh/client"
-	"github.com/syncsh/syncsh/internal/api"
-	"github.com/syncsh/syncsh/internal/jsonvalue"
+	"github.com/syncsh/syncsh/internal/cli/dialect"
+	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/lua/lualib"
 	"github.com/syncsh/syncsh/internal/lua/luastd"
 )
 
-// JSON encodes a Lua value as one line of plain JSON, without jsonvalue's extensions.
-func JSON(ctx context.Context, v lua.LValue) (string, error) {
-	b, err := jsonData(ctx, v)
-	if err != nil {
-		return "", err
-	}
-	b, err = jsonvalue.AppendStrict(nil, b)
-	return string(b), err
-}
-
-// resultsJSON encodes the results of a call as one JSON value: null for no results, the
-// value itself for one, and an array for several.
-func resultsJSON(ctx context.Context, values []lua.LValue) (string, error) {
-	list := make([]json.RawMessage, len(values))
-	for i, v := range values {
-		var err error
-		if list[i], err = plainValue(ctx, v); err != nil {
-			return "", err
-		}
-	}
-	var all any
-	if len(list) == 1 {
-		all = list[0]
-	} else if len(list) > 1 {
-		all = list
-	}
-	var b strings.Builder
-	err := api.WriteJSON(&b, all)
-	return strings.TrimSuffix(b.String(), "\n"), err
-}
-
-// plainValue encodes a Lua value as JSON by the rules of package jsonvalue.
-func plainValue(ctx context.Context, v lua.LValue) (json.RawMessage, error) {
-	b, err := jsonData(ctx, v)
-	if err != nil {
-		return nil, err
-	}
-	return jsonvalue.Append(nil, b)
-}
-
-// jsonData encodes v as msgpack, for conversion to JSON.
-func jsonData(ctx context.Context, v lua.LValue) ([]byte, error) {
-	b, err := encoder{anyTable: true, guard: textGuard(ctx, v)}.value(nil, v, "", 0)
-	if no := (*notData)(nil); errors.As(err, &no) {
-		if p := proxyIn(no.value); p != nil {
-			return nil, fmt.Errorf("a cluster object %w; encode its fields instead, such as %s.FIELD", jsonvalue.ErrStrict, p.name)
-		}
-		return nil, fmt.Errorf("%s %w", no.what, jsonvalue.ErrStrict)
-	}
-	return b, err
-}
-
-// plainOrText is like plainValue, but falls back to Lua notation if v cannot be encoded.
-func plainOrText(v lua.LValue) any {
-	plain, err := plainValue(context.Background(), v)
-	if err != nil {
-		return Format(v)
-	}
-	return plain
-}
-
-func plainList(values []lua.LValue) []any {
-	list := make([]any, len(values))
-	for i, v := range values {
-		list[i] = plainOrText(v)
-	}
-	return list
-}
-
 func luaEncode(l *lua.LState) int {
-	text, err := JSON(l.Context(), l.Get(1))
+	text, err := luatext.JSON(l.Context(), l.Get(1))
 	if err != nil {
 		l.RaiseError("json.encode: %s", err.Error())
 	}
@@ -96,11 +20,11 @@ func luaEncode(l *lua.LState) int {
 // luaDecode implements json.decode. It uses the same parser as replicated code, in which
 // keys such as "$bytes" have no special meaning.
 func luaDecode(l *lua.LState) int {
-	h, tree := hostOf(l), jsonTree{open: []jsonLevel{{}}}
+	h, tree := dialect.HostOf(l), jsonTree{open: []jsonLevel{{}}}
 	var v lua.LValue
 	err := lualib.ParseLenientJSON(h, luastd.String(h, l, 1), &tree)
 	if err == nil {
-		v, err = luaValue(tree.open[0].elements[0])
+		v, err = luatext.FromGo(tree.open[0].elements[0])
 	}
 	if err != nil {
 		l.RaiseError("json.decode: %s", err.Error())
@@ -149,30 +73,4 @@ func (t *jsonTree) End(array bool) error {
 		object[key] = level.elements[i]
 	}
 	return t.add(object)
-}
-
-// ParseJSON parses a command-line argument by the rules of package jsonvalue.
-func ParseJSON(text string) (lua.LValue, error) {
-	v, err := jsonvalue.Parse([]byte(text))
-	if err != nil {
-		return lua.LNil, err
-	}
-	return luaValue(v)
-}
-
-// luaValue converts a value from the Go client to a Lua value.
-func luaValue(v any) (lua.LValue, error) {
-	values, err := luaValues([]any{v})
-	if err != nil {
-		return lua.LNil, err
-	}
-	return values[0], nil
-}
-
-func luaValues(values []any) ([]lua.LValue, error) {
-	b, err := client.EncodeArgs(values...)
-	if err != nil {
-		return nil, err
-	}
-	return decodeValues(b)
 }

@@ -6,7 +6,8 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
-	"github.com/syncsh/syncsh/internal/cli/shell/luatable"
+	"github.com/syncsh/syncsh/internal/cli/luatable"
+	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/diag"
 	"github.com/syncsh/syncsh/internal/lua/luastd"
 )
@@ -25,7 +26,7 @@ func (s *Session) checked(u luastd.Usage, f lua.LGFunction) lua.LGFunction {
 	return func(l *lua.LState) int {
 		if options, ok := l.Get(u.OptionsAt).(*lua.LTable); ok {
 			for k, v := range luatable.Pairs(options) {
-				if text := u.WrongOption(s.Text(k), typeName(v)); text != "" {
+				if text := u.WrongOption(s.Text(k), luatext.TypeName(v)); text != "" {
 					s.warn(l, diag.IgnoredArgument, "%s", text)
 				}
 			}

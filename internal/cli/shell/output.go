@@ -10,6 +10,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 
 	"github.com/syncsh/syncsh/internal/cli/clierr"
+	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 )
 
@@ -55,9 +56,9 @@ func (s *Session) printResults(values []lua.LValue) error {
 	}
 	ctx := s.sched.current.ctx
 	if s.JSON.Load() {
-		text, err := resultsJSON(ctx, values)
+		text, err := luatext.ResultsJSON(ctx, values)
 		if err != nil {
-			return &LuaError{Text: "the code ran, but its result can't be printed as JSON: " + err.Error()}
+			return &luatext.LuaError{Text: "the code ran, but its result can't be printed as JSON: " + err.Error()}
 		}
 		return s.printLine(text)
 	}
@@ -73,8 +74,8 @@ func (s *Session) printResults(values []lua.LValue) error {
 	} else {
 		_, person := s.conf.Out.(tty.Guard)
 		var err error
-		if lines, err = formatResults(ctx, values, person); err != nil {
-			return &LuaError{Text: "the code ran, but its result can't be printed: " + err.Error()}
+		if lines, err = luatext.FormatResults(ctx, values, person); err != nil {
+			return &luatext.LuaError{Text: "the code ran, but its result can't be printed: " + err.Error()}
 		}
 	}
 	return s.printLine(strings.Join(lines, "\n")) // a single write, since readline redraws after each one
@@ -103,7 +104,7 @@ func (s *Session) Results(ctx context.Context) (text string, err error) {
 		if err != nil {
 			return err
 		}
-		lines, err := p.allLines(t.ctx, values)
+		lines, err := p.AllLines(t.ctx, values)
 		text = strings.Join(lines, "\n") + "\n"
 		return err
 	})

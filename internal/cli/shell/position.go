@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/syncsh/syncsh/internal/cli/deploy"
+	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
 )
@@ -36,7 +37,7 @@ func PlaceOf(err error, input string, d *command.Description) string {
 	text := err.Error()
 	var failed *command.Error
 	if errors.As(err, &failed) {
-		text = raisedText(failed)
+		text = luatext.RaisedText(failed)
 	}
 	m := placeName.FindStringSubmatch(text)
 	if m == nil && failed != nil { // error(text, 0) omits the position
@@ -66,7 +67,7 @@ func PlaceOf(err error, input string, d *command.Description) string {
 	}
 	line := lines[number-1]
 	lead := fmt.Sprintf("%5d | ", number)
-	out := lead + harmless(line)
+	out := lead + luatext.Harmless(line)
 	column, cerr := strconv.Atoi(m[3])
 	if cerr != nil {
 		column = columnOf(line, text)

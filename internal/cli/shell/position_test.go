@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/syncsh/syncsh/internal/cli/deploy"
+	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
 	"github.com/syncsh/syncsh/internal/command"
 )
@@ -15,9 +16,9 @@ func TestPlace(t *testing.T) {
 		err  error
 		want string
 	}{
-		{&LuaError{Text: "input:1:5: syntax error near '='"}, "    1 | x = = 3\n      |     ^"},
-		{&LuaError{Text: "input:2:12: syntax error near ')'"}, "    2 | \tlocal s = ) 'a'\n      | \t          ^"},
-		{&LuaError{Text: "input:9: boom"}, ""},
+		{&luatext.LuaError{Text: "input:1:5: syntax error near '='"}, "    1 | x = = 3\n      |     ^"},
+		{&luatext.LuaError{Text: "input:2:12: syntax error near ')'"}, "    2 | \tlocal s = ) 'a'\n      | \t          ^"},
+		{&luatext.LuaError{Text: "input:9: boom"}, ""},
 		{&command.Error{Code: command.CodeScript, Message: "lock.lua:10: broken"}, "   10 |   error(\"broken\")\n      |   ^"},
 		{&command.Error{Code: command.CodeScript, Message: "lock.lua:7: attempt to index a nil value (field 'holder')"}, "    7 |   return \"here\", self.holder, x\n      |                       ^"},
 		{&deploy.Error{Err: &command.Error{Code: command.CodeScript, Message: "lock.lua:2: broken"}, Scripts: []command.Script{{Name: "lock.lua", Source: "new\n line"}}}, "    2 |  line\n      |  ^"},

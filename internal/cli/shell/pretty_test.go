@@ -8,6 +8,7 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
+	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
 )
 
@@ -58,7 +59,7 @@ func TestPretty(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			values := evaluate(t, c.in)
 			for _, colours := range []bool{false, true} {
-				p := Pretty{Width: func() int { return 30 }, Colours: colours}
+				p := luatext.Pretty{Width: func() int { return 30 }, Colours: colours}
 				got := strings.Join(p.Lines(values), "\n")
 				if colours != strings.Contains(got, "\x1b[") {
 					t.Errorf("colours %v: %q", colours, got)
@@ -72,7 +73,7 @@ func TestPretty(t *testing.T) {
 }
 
 func TestPrettyCut(t *testing.T) {
-	p := Pretty{Width: func() int { return 40 }}
+	p := luatext.Pretty{Width: func() int { return 40 }}
 	for _, c := range []struct {
 		name, in     string
 		wantAllLines int // number of lines without truncation
@@ -83,10 +84,10 @@ func TestPrettyCut(t *testing.T) {
 	} {
 		values := evaluate(t, c.in)
 		got := p.Lines(values)
-		if len(got) != prettyLinesMax+1 || got[prettyLinesMax] != cutText {
+		if len(got) != luatext.PrettyLinesMax+1 || got[luatext.PrettyLinesMax] != luatext.CutText {
 			t.Errorf("%s: %d lines, the last %q", c.name, len(got), got[len(got)-1])
 		}
-		if got, _ := p.allLines(t.Context(), values); len(got) != c.wantAllLines {
+		if got, _ := p.AllLines(t.Context(), values); len(got) != c.wantAllLines {
 			t.Errorf("%s: all are %d lines, want %d", c.name, len(got), c.wantAllLines)
 		}
 	}
@@ -95,10 +96,10 @@ func TestPrettyCut(t *testing.T) {
 		t.Errorf("short values: %d lines, %s", len(short), got)
 	}
 	long := evaluate(t, "{('x'):rep(5000)}")
-	if got := p.Lines(long); len(got) != 4 || got[3] != cutText || len(got[1]) > prettyTextMax+10 {
+	if got := p.Lines(long); len(got) != 4 || got[3] != luatext.CutText || len(got[1]) > luatext.PrettyTextMax+10 {
 		t.Errorf("long string: %d lines of %d bytes", len(got), len(got[1]))
 	}
-	if got, _ := p.allLines(t.Context(), long); len(got) != 3 || !strings.Contains(got[1], strings.Repeat("x", 5000)) {
+	if got, _ := p.AllLines(t.Context(), long); len(got) != 3 || !strings.Contains(got[1], strings.Repeat("x", 5000)) {
 		t.Errorf("long string, all of it: %d lines", len(got))
 	}
 }
@@ -115,7 +116,7 @@ func TestHighlight(t *testing.T) {
 		`größe = 0x1F..x2`:      `größe = <36>0x1F..x2<0>`,
 		``:                      ``,
 	} {
-		got := Highlight(in, counter)
+		got := luatext.Highlight(in, counter)
 		if plain := colourEscape.ReplaceAllString(got, ""); plain != in {
 			t.Errorf("%q became %q", in, plain)
 		}

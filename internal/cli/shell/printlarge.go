@@ -6,6 +6,7 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
+	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/cli/scan"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
@@ -18,7 +19,7 @@ import (
 func (s *Session) printField(f *field) error {
 	c := f.cursor
 	page := f.page
-	path := encodePath(f.keys)
+	path := luatext.EncodePath(f.keys)
 	defer c.Close()
 	switch {
 	case s.JSON.Load(): // read the whole table first: its keys determine whether it is an array or an object
@@ -31,10 +32,10 @@ func (s *Session) printField(f *field) error {
 		}
 		return err
 	case s.conf.Pretty != nil:
-		w := s.conf.Pretty.printer(prettyLinesMax)
+		w := s.conf.Pretty.Printer(luatext.PrettyLinesMax)
 		err := s.preview(&w, "", f, c, page)
 		if err == nil {
-			s.writeLine(strings.Join(w.end(), "\n"))
+			s.writeLine(strings.Join(w.End(), "\n"))
 		}
 		return err
 	}
@@ -58,11 +59,11 @@ func streamTable(out *bufio.Writer, c *scan.Cursor, path command.Path, page comm
 		n++
 		separator = ", "
 		if n > page.Length {
-			k, err := decodeOne(e.Key)
+			k, err := luatext.Decode(e.Key)
 			if err != nil {
 				return err
 			}
-			out.WriteString(keyText(k) + " = ")
+			out.WriteString(luatext.KeyText(k) + " = ")
 		}
 		if e.Value == nil {
 			inner, err := c.Page(scan.All(path.With(e.Key)))
@@ -71,9 +72,9 @@ func streamTable(out *bufio.Writer, c *scan.Cursor, path command.Path, page comm
 			}
 			return streamTable(out, c, path.With(e.Key), inner)
 		}
-		v, err := decodeOne(e.Value)
+		v, err := luatext.Decode(e.Value)
 		if err == nil {
-			_, err = out.WriteString(Format(v))
+			_, err = out.WriteString(luatext.Format(v))
 		}
 		return err
 	})
@@ -85,12 +86,12 @@ func streamTable(out *bufio.Writer, c *scan.Cursor, path command.Path, page comm
 
 // preview shows only the first page of a large table, which is enough to fill a screen. The
 // .all command shows the rest.
-func (s *Session) preview(w *printer, lead string, f *field, c *scan.Cursor, page command.TablePage) error {
-	w.sizes, w.cut = map[*lua.LTable]int{}, true
-	t, err := firstEntries(c, encodePath(f.keys), page, w.sizes)
+func (s *Session) preview(w *luatext.Printer, lead string, f *field, c *scan.Cursor, page command.TablePage) error {
+	w.Sizes, w.Cut = map[*lua.LTable]int{}, true
+	t, err := firstEntries(c, luatext.EncodePath(f.keys), page, w.Sizes)
 	if err == nil {
 		s.results = []lua.LValue{&lua.LUserData{Value: f}}
-		w.value(lead, t, "", 0, nil)
+		w.Value(lead, t, "", 0, nil)
 	}
 	return err
 }
@@ -100,18 +101,18 @@ func firstEntries(c *scan.Cursor, path command.Path, page command.TablePage, siz
 	t := &lua.LTable{Metatable: lua.LNil}
 	sizes[t] = page.Size
 	for _, e := range page.Entries {
-		k, err := decodeOne(e.Key)
+		k, err := luatext.Decode(e.Key)
 		if err != nil {
 			return nil, err
 		}
 		var v lua.LValue
 		if e.Value != nil {
-			v, err = decodeOne(e.Value)
+			v, err = luatext.Decode(e.Value)
 		} else if page, err = c.Page(scan.All(path.With(e.Key))); err == nil {
 			v, err = firstEntries(c, path.With(e.Key), page, sizes)
 		}
 		if err == nil {
-			err = setField(t, k, v)
+			err = luatext.SetField(t, k, v)
 		}
 		if err != nil {
 			return nil, err

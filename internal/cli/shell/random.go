@@ -5,6 +5,7 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
+	"github.com/syncsh/syncsh/internal/cli/dialect"
 	"github.com/syncsh/syncsh/internal/lua/lualib"
 )
 
@@ -32,7 +33,7 @@ func (s *Session) luaRandomSeed(l *lua.LState) int {
 // simulation if there is one, and are unpredictable otherwise.
 func (s *Session) luaRandom(l *lua.LState) int {
 	if s.random == nil && s.conf.World == nil {
-		r := lualib.NewRand(host{l}.Random())
+		r := lualib.NewRand(dialect.Host{LState: l}.Random())
 		s.random = &r
 	}
 	low, high := 1, 0

@@ -7,18 +7,9 @@ import (
 	lua "github.com/yuin/gopher-lua"
 	"github.com/yuin/gopher-lua/ast"
 	"github.com/yuin/gopher-lua/parse"
-)
 
-// Successive inputs share their top-level locals as if they were statements of one file.
-// Suppose that an input uses a local variable x from an earlier input and declares a new
-// one, y. It is compiled as
-//
-//	local keep, x
-//	return function() INPUT keep(function() return y end) end
-//
-// Only the inner function runs. Session.bind connects its upvalue x to the earlier
-// variable, and the call to keep stores y for later inputs. If an input ends without
-// calling keep, it must have executed a return statement.
+	"github.com/syncsh/syncsh/internal/cli/dialect"
+)
 
 // nameKeep is the name of the hidden keep function. It is not a valid Lua identifier.
 const nameKeep = "(keep)"
@@ -83,7 +74,7 @@ func (s *Session) bind(t *task, proto *lua.FunctionProto) *lua.LFunction {
 			continue
 		}
 		fn.Upvalues[i], t.returned = &lua.Upvalue{}, true
-		fn.Upvalues[i].SetValue(goFunction(s.luaKeep))
+		fn.Upvalues[i].SetValue(dialect.GoFunction(s.luaKeep))
 	}
 	return fn
 }

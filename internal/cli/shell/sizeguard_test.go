@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/syncsh/syncsh/internal/cli/clierr"
+	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
 	"github.com/syncsh/syncsh/internal/test/effort"
 )
@@ -50,8 +51,8 @@ func TestHugeTablesAreRefused(t *testing.T) {
 		expect(".watch", s.PrintEvery(t.Context(), timerMin, "t"), "table too large")
 		values := evaluate(t, "(function() "+setup+" return t end)()")
 		expect("a chunk", s.Exec(t.Context(), Chunk{"return ...", values}), "request too large")
-		terminal := Pretty{Width: func() int { return 80 }}
-		_, err := terminal.allLines(t.Context(), values)
+		terminal := luatext.Pretty{Width: func() int { return 80 }}
+		_, err := terminal.AllLines(t.Context(), values)
 		expect(".all", err, "table too large")
 		s.JSON.Store(true)
 		expect("JSON", run("t"), "table too large")
@@ -83,12 +84,12 @@ func TestConversionsAreInterrupted(t *testing.T) {
 	values := evaluate(t, `(function() local t = {"text"} for i = 1, 16 do t = {t, t} end return t end)()`)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	terminal := Pretty{Width: func() int { return 80 }}
+	terminal := luatext.Pretty{Width: func() int { return 80 }}
 	got := map[string]error{}
-	_, got["arguments"] = encodeArgs(ctx, values)
-	_, got["JSON"] = resultsJSON(ctx, values)
-	_, got["text"] = formatEach(ctx, values)
-	_, got[".all"] = terminal.allLines(ctx, values)
+	_, got["arguments"] = luatext.EncodeArgs(ctx, values)
+	_, got["JSON"] = luatext.ResultsJSON(ctx, values)
+	_, got["text"] = luatext.FormatEach(ctx, values)
+	_, got[".all"] = terminal.AllLines(ctx, values)
 	for what, err := range got {
 		if !errors.Is(err, clierr.ErrInterrupted) {
 			t.Errorf("%s: got %v, want an interrupt", what, err)

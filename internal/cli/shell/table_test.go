@@ -4,13 +4,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
 )
 
 func TestTableFitsTheTerminal(t *testing.T) {
-	s, _, input := inventorySession(t, &Pretty{Width: func() int { return 34 }})
+	s, _, input := inventorySession(t, &luatext.Pretty{Width: func() int { return 34 }})
 	for src, want := range map[string]string{
 		`{}`: "(0 rows)",
 		`{ann = {n = 7, tags = {1}}, bob = {n = 120}, cy = true}`:  "KEY  VALUE    n  tags\nann           7  {1}\nbob         120\ncy   true\n(3 rows)",
@@ -32,7 +33,7 @@ func TestTableFitsTheTerminal(t *testing.T) {
 }
 
 func TestTableKeepsKeysAndChosenColumns(t *testing.T) {
-	s, _, input := inventorySession(t, &Pretty{Width: func() int { return 24 }})
+	s, _, input := inventorySession(t, &luatext.Pretty{Width: func() int { return 24 }})
 	input(`r = {{a = 1, b = 2, ["c d"] = 3, 4}}`)
 	const key = "parcel-00000000000000000001"
 	for _, c := range []struct{ src, want string }{
@@ -58,7 +59,7 @@ func TestTableKeepsKeysAndChosenColumns(t *testing.T) {
 }
 
 func TestTableReadsWhatItShows(t *testing.T) {
-	s, cluster, input := inventorySession(t, &Pretty{Width: func() int { return 60 }})
+	s, cluster, input := inventorySession(t, &luatext.Pretty{Width: func() int { return 60 }})
 	cluster.responseBytes.Store(0)
 	if err := s.Table(t.Context(), "input", 1, "inv.rows"); err != nil {
 		t.Fatal(err)
@@ -95,7 +96,7 @@ function Q.query:page(limit)
 end`
 
 // quakesSession returns a session, and a function that returns the output or the error of .table.
-func quakesSession(t *testing.T, pretty *Pretty) (*Session, func(string) string) {
+func quakesSession(t *testing.T, pretty *luatext.Pretty) (*Session, func(string) string) {
 	cluster, out := shelltest.New(), shelltest.NewBuffer()
 	if _, _, err := cluster.Deploy(t.Context(), []command.Script{{Name: "quakes.lua", Source: quakesScript}}); err != nil {
 		t.Fatal(err)
@@ -146,7 +147,7 @@ func TestTableOfNestedFieldsRangesAndPairs(t *testing.T) {
 
 // The footer claims to know the number of all rows only for a table in the state.
 func TestTableFooter(t *testing.T) {
-	s, table := quakesSession(t, &Pretty{Width: func() int { return 100 }})
+	s, table := quakesSession(t, &luatext.Pretty{Width: func() int { return 100 }})
 	const caveat = "\nquakes:page stops at its limit, so there may be more rows; see ?quakes.page"
 	const once = `table.range(quakes.all, (function() assert(not rawget(_G, "ran")) ran = true return {from = "q201"} end)())`
 	for _, c := range []struct{ argument, footer, wholeFooter string }{

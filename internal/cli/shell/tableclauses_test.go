@@ -1,9 +1,11 @@
 package shell
 
 import (
-	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/syncsh/syncsh/internal/cli/luatext"
+	"github.com/syncsh/syncsh/internal/cli/records"
 )
 
 const filmsInput = `local least = 2 genre = "Drama" wanted = {b = true} films = {
@@ -26,11 +28,11 @@ func TestTableClauses(t *testing.T) {
 		`films | count by m`:                                     "m count|4|(1 row)|no row has the field m",
 		`films | count by n | sort t`:                            "these groups can be sorted only by count or by n",
 		`films | count by "a b"`:                                 `a constant gives no groups; count by VALUE["a b"]`,
-		`films | count n`:                                        errTableClause.Text,
-		`films | count | limit 1`:                                errAfterCount.Text,
-		`films | count by n | where n > 1`:                       errClauseOrder.Text,
-		`films | limit 1 | sort n`:                               errClauseOrder.Text,
-		`films | limit 0`:                                        errTableLimit.Text,
+		`films | count n`:                                        records.ErrTableClause.Text,
+		`films | count | limit 1`:                                records.ErrAfterCount.Text,
+		`films | count by n | where n > 1`:                       records.ErrClauseOrder.Text,
+		`films | limit 1 | sort n`:                               records.ErrClauseOrder.Text,
+		`films | limit 0`:                                        records.ErrTableLimit.Text,
 		`films t | limit 2 -- few`:                               "KEY t|1 a|2 b|(2 rows)",
 		`table.range(quakes.all) at[1] | limit 1`:                "KEY at[1]|q101 101|(1 row)",
 		`films t | sort math.min(n, 2) desc, t desc`:             "KEY t|3 c|2 b|4 $d|1 a|(4 rows)",
@@ -68,25 +70,9 @@ func TestTableClauses(t *testing.T) {
 	}
 }
 
-func TestCountAndLimitKeepOnlyTheirResult(t *testing.T) {
-	for argument, most := range map[string]int{"| count": 0, "| count by n % 3": 3, "| sort n desc | limit 5": 10} {
-		_, c, _ := cutClauses(argument)
-		s, err := newTableSearch(t.Context(), c, false)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for key := range 100 {
-			addRecord(t, s, key, fmt.Sprintf("{n = %d}", key))
-		}
-		if held := len(s.result.Matches) + len(s.groups.list); held > most || s.result.Matched != 100 {
-			t.Errorf("%s: holds %d of %d matches, want at most %d of 100", argument, held, s.result.Matched, most)
-		}
-	}
-}
-
 // A terminal shows 50 rows, but _ has all. A variable keeps the value that it had for the search.
 func TestLastResultHasEveryRow(t *testing.T) {
-	s, _, input := inventorySession(t, &Pretty{Width: func() int { return 60 }})
+	s, _, input := inventorySession(t, &luatext.Pretty{Width: func() int { return 60 }})
 	for argument, want := range map[string]string{
 		`inv.rows who | where KEY % $step == 0`: "300 w3000",
 		`inv.rows | sort KEY desc | limit 70`:   "70 w2931",

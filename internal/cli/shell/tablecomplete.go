@@ -7,7 +7,9 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
-	"github.com/syncsh/syncsh/internal/cli/shell/luatable"
+	"github.com/syncsh/syncsh/internal/cli/luatable"
+	"github.com/syncsh/syncsh/internal/cli/luatext"
+	"github.com/syncsh/syncsh/internal/cli/records"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/lualib"
 	"github.com/syncsh/syncsh/internal/lua/luatoken"
@@ -26,18 +28,18 @@ func (c Completer) TableCandidates(argument string) (word string, out []string) 
 	if inQuotes {
 		word = last.Text
 	}
-	code := codeOf(strings.TrimSuffix(argument, word))
-	parts := code.split("|")
+	code := luatext.CodeOf(strings.TrimSuffix(argument, word))
+	parts := code.Split("|")
 	inClause := len(parts) > 1
-	expression, _ := cutSelection(parts[0].source)
-	rest, head, keys, isPath := codeOf(expression).cutPath()
-	startsField := inClause || strings.HasSuffix(code.source, " ") || code.endsWith(",")
+	expression, _ := cutSelection(parts[0].Source)
+	rest, head, keys, isPath := luatext.CodeOf(expression).CutPath()
+	startsField := inClause || strings.HasSuffix(code.Source, " ") || code.EndsWith(",")
 	switch {
-	case code.endsWith("|"):
+	case code.EndsWith("|"):
 		return word, []string{"where ", "count", "sort ", "limit "}
-	case inClause && parts[len(parts)-1].textFrom(0) == "count":
+	case inClause && parts[len(parts)-1].TextFrom(0) == "count":
 		return word, []string{"by "}
-	case code.endsWith("$"), !isPath, len(rest.tokens) > 0, !startsField:
+	case code.EndsWith("$"), !isPath, len(rest.Tokens) > 0, !startsField:
 		return c.Candidates("return " + argument)
 	case last.Open && !inQuotes:
 		return "", nil
@@ -46,9 +48,9 @@ func (c Completer) TableCandidates(argument string) (word string, out []string) 
 	var parents []lua.LValue
 	var spell func(name string) string // returns "" for a name that can't stand here
 	switch {
-	case code.endsWith("[") && code.before(len(code.tokens)-1).endsWith(valueHeading):
+	case code.EndsWith("[") && code.Before(len(code.Tokens)-1).EndsWith(records.ValueHeading):
 		spell = func(name string) string { return quotedLike(word, name) + "]" }
-	case inQuotes && inClause && !slices.ContainsFunc(beforeField, code.endsWith):
+	case inQuotes && inClause && !slices.ContainsFunc(beforeField, code.EndsWith):
 		return "", nil
 	case inQuotes:
 		spell = func(name string) string { return quotedLike(word, name) }
@@ -58,9 +60,9 @@ func (c Completer) TableCandidates(argument string) (word string, out []string) 
 		parents = stringKeys(path[:len(path)-1])
 		spell = bareOr("")
 	case inClause:
-		spell = bareOr(valueHeading + "[%s]")
-	case expression == code.source: // a string after the expression would be the argument of a call
-		spell = bareOr(keyHeading + " %s")
+		spell = bareOr(records.ValueHeading + "[%s]")
+	case expression == code.Source: // a string after the expression would be the argument of a call
+		spell = bareOr(records.KeyHeading + " %s")
 	default:
 		spell = bareOr("%s")
 	}
@@ -112,14 +114,14 @@ func (c Completer) fieldsAt(root string, keys, parents []lua.LValue) []string {
 
 // firstRecords returns the first values of a table in the state, or none after an error.
 func (c Completer) firstRecords(ctx context.Context, object string, keys []lua.LValue) (records []lua.LValue) {
-	q := command.PageQuery{Object: object, Path: encodePath(keys), Entries: tableRowsMax, Bytes: sampleBytes}
+	q := command.PageQuery{Object: object, Path: luatext.EncodePath(keys), Entries: tableRowsMax, Bytes: sampleBytes}
 	r, err := c.Cluster.Exec(ctx, wire.OpQuery, wire.Stale, command.AppendPageQuery(nil, q))
 	if err != nil {
 		return nil
 	}
 	page, _ := command.DecodePage(r.Values)
 	for _, e := range page.Entries {
-		if v, err := decodeOne(e.Value); err == nil {
+		if v, err := luatext.Decode(e.Value); err == nil {
 			records = append(records, v)
 		}
 	}

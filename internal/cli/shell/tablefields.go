@@ -5,14 +5,10 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
-	"github.com/syncsh/syncsh/internal/cli/shell/luatable"
+	"github.com/syncsh/syncsh/internal/cli/luatable"
+	"github.com/syncsh/syncsh/internal/cli/luatext"
+	"github.com/syncsh/syncsh/internal/cli/records"
 	"github.com/syncsh/syncsh/internal/lua/luatoken"
-)
-
-// These name the first column of .table, and that of the values that are not records.
-const (
-	keyHeading   = "KEY"
-	valueHeading = "VALUE"
 )
 
 // A column is the path of a field in a record, such as properties.mag. It has at least one key.
@@ -23,7 +19,7 @@ func (c column) heading() lua.LValue {
 	if len(c) == 1 {
 		return c[0]
 	}
-	return lua.LString(keyText(c[0]) + pathText(c[1:]))
+	return lua.LString(luatext.KeyText(c[0]) + luatext.PathText(c[1:]))
 }
 
 // in returns the column's value in a record, or nil.
@@ -43,12 +39,12 @@ type selection struct {
 	columns []column // nil for all
 	star    bool     // all were requested with *
 
-	clauses clauses
+	clauses records.Clauses
 }
 
 func (s selection) isEmpty() bool { return s.columns == nil && !s.star && !s.searches() }
 
-func (s selection) searches() bool { return !s.clauses.isEmpty() }
+func (s selection) searches() bool { return !s.clauses.IsEmpty() }
 
 // wantsRecords reports whether only fields of records are selected, which a pair {key, value} can't have.
 func (s selection) wantsRecords() bool {
@@ -58,7 +54,7 @@ func (s selection) wantsRecords() bool {
 
 // IsTableArgument reports whether text is a valid argument of .table.
 func IsTableArgument(text string) bool {
-	text, _, err := cutClauses(text)
+	text, _, err := records.CutClauses(text)
 	expression, _ := cutSelection(text)
 	return err == nil && HasCode(expression) && IsExpression(expression)
 }
@@ -70,27 +66,27 @@ func cutSelection(argument string) (expression string, chosen selection) {
 	if IsExpression(argument) {
 		return argument, selection{}
 	}
-	code := codeOf(argument)
-	if code.endsWith("*") {
-		return code.before(len(code.tokens) - 1).source, selection{star: true}
+	code := luatext.CodeOf(argument)
+	if code.EndsWith("*") {
+		return code.Before(len(code.Tokens) - 1).Source, selection{star: true}
 	}
 	var columns []column
 	for len(columns) < tableFieldsMax {
-		for code.endsWith(",") {
-			code = code.before(len(code.tokens) - 1)
+		for code.EndsWith(",") {
+			code = code.Before(len(code.Tokens) - 1)
 		}
-		rest, head, keys, isPath := code.cutPath()
+		rest, head, keys, isPath := code.CutPath()
 		first, isField := fieldNamed(head)
 		if !isPath || !isField {
 			break
 		}
 		columns = slices.Insert(columns, 0, append(column{first}, keys...))
 		code = rest
-		if HasCode(code.source) && IsExpression(code.source) {
-			if slices.Equal(columns[0], column{lua.LString(keyHeading)}) { // that column is always shown
+		if HasCode(code.Source) && IsExpression(code.Source) {
+			if slices.Equal(columns[0], column{lua.LString(records.KeyHeading)}) { // that column is always shown
 				columns = columns[1:]
 			}
-			return code.source, selection{columns: columns}
+			return code.Source, selection{columns: columns}
 		}
 	}
 	return argument, selection{}
@@ -100,7 +96,7 @@ func fieldNamed(token luatoken.Token) (field lua.LValue, ok bool) {
 	if token.Kind == luatoken.Word {
 		return lua.LString(token.Text), true
 	}
-	return constantKey(token.Text)
+	return luatext.ConstantKey(token.Text)
 }
 
 // project returns a copy of a record with only the selected fields, under their headings. It returns
@@ -112,7 +108,7 @@ func (s selection) project(v lua.LValue) lua.LValue {
 	record := &lua.LTable{Metatable: lua.LNil}
 	for _, c := range s.columns {
 		if field := c.in(v); field != lua.LNil {
-			_ = setField(record, c.heading(), field) // a constant is a valid key
+			_ = luatext.SetField(record, c.heading(), field) // a constant is a valid key
 		}
 	}
 	return record
@@ -123,7 +119,7 @@ func (s selection) absentFrom(rows []row) (warnings []string) {
 	for _, c := range s.columns {
 		has := func(r row) bool { return c.in(r.value) != lua.LNil }
 		if len(rows) > 0 && !slices.ContainsFunc(rows, has) {
-			warnings = append(warnings, "no row shown has the field "+harmless(keyText(c[0])+pathText(c[1:])))
+			warnings = append(warnings, "no row shown has the field "+luatext.Harmless(luatext.KeyText(c[0])+luatext.PathText(c[1:])))
 		}
 	}
 	return warnings

@@ -7,8 +7,9 @@ import (
 	"github.com/yuin/gopher-lua/ast"
 
 	"github.com/syncsh/syncsh/internal/cli/clierr"
+	"github.com/syncsh/syncsh/internal/cli/luatable"
+	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/cli/scan"
-	"github.com/syncsh/syncsh/internal/cli/shell/luatable"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/luastd"
 )
@@ -50,7 +51,7 @@ func (s *Session) listValue(v lua.LValue, chosen selection) (listing, error) {
 	case v == lua.LNil:
 		return listing{}, &clierr.UsageError{Text: ".table requires a table, not nil"}
 	case !isTable:
-		return listing{}, &clierr.UsageError{Text: ".table requires a table, not " + luastd.WithArticle(typeName(v))}
+		return listing{}, &clierr.UsageError{Text: ".table requires a table, not " + luastd.WithArticle(luatext.TypeName(v))}
 	}
 	return listTable(t, chosen), nil
 }
@@ -59,7 +60,7 @@ func (s *Session) listValue(v lua.LValue, chosen selection) (listing, error) {
 func (s *Session) listField(f *field, chosen selection) (listing, error) {
 	defer f.cursor.Close()
 	sizes := map[*lua.LTable]int{}
-	first, err := firstEntries(f.cursor, encodePath(f.keys), f.page, sizes)
+	first, err := firstEntries(f.cursor, luatext.EncodePath(f.keys), f.page, sizes)
 	if err != nil {
 		return listing{}, err
 	}
@@ -83,7 +84,7 @@ func (s *Session) listField(f *field, chosen selection) (listing, error) {
 // records, each pair in a list of pairs supplies the key and the value of its row.
 func listTable(t *lua.LTable, chosen selection) listing {
 	var rows []row
-	length, others := tableKeys(t)
+	length, others := luatext.TableKeys(t)
 	for i := 1; i <= length; i++ {
 		rows = append(rows, row{lua.LNumber(i), luatable.Item(t, i)})
 	}
@@ -124,13 +125,13 @@ func (list listing) hidesRecords() bool {
 func (list listing) value(chosen selection) *lua.LTable {
 	out := &lua.LTable{Metatable: lua.LNil}
 	if list.table != nil {
-		setForm(out, formOf(list.table))
+		luatext.SetForm(out, luatext.FormOf(list.table))
 		for _, r := range list.rows {
 			luatable.Set(out, r.key, chosen.project(r.value))
 		}
 		return out
 	}
-	setForm(out, emptyList)
+	luatext.SetForm(out, luatext.EmptyList)
 	for i, r := range list.rows {
 		pair := &lua.LTable{Metatable: lua.LNil}
 		luatable.SetItem(pair, 1, r.key)

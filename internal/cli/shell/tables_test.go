@@ -86,7 +86,11 @@ func TestScatteredKeysTakeLittleMemory(t *testing.T) {
 // gopher-lua's own accessors would silently miss scattered keys.
 func TestTablesAreAccessedThroughLuatable(t *testing.T) {
 	accessor := regexp.MustCompile(`\w*\.(RawGet|RawSet|GetTable|SetTable|ForEach|MaxN)\(`)
-	files, _ := filepath.Glob("*.go")
+	var files []string
+	for _, dir := range []string{".", "../dialect", "../luatext", "../records"} {
+		found, _ := filepath.Glob(dir + "/*.go")
+		files = append(files, found...)
+	}
 	for _, file := range files {
 		source, err := os.ReadFile(file)
 		if err != nil {

@@ -7,7 +7,9 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
-	"github.com/syncsh/syncsh/internal/cli/shell/luatable"
+	"github.com/syncsh/syncsh/internal/cli/luatable"
+	"github.com/syncsh/syncsh/internal/cli/luatext"
+	"github.com/syncsh/syncsh/internal/cli/records"
 	"github.com/syncsh/syncsh/internal/command"
 )
 
@@ -22,7 +24,7 @@ type selectedRange struct {
 
 // copyOptions returns a shallow copy of a table, or an empty table for nil.
 func copyOptions(options lua.LValue) *lua.LTable {
-	copied := sizedTable(0, 0)
+	copied := luatext.SizedTable(0, 0)
 	if given, ok := options.(*lua.LTable); ok {
 		luatable.ForEach(given, func(k, v lua.LValue) { luatable.Set(copied, k, v) })
 	}
@@ -48,19 +50,19 @@ func (s *Session) listSelected(t *task, r selectedRange, chosen selection) (list
 	return readAll(t.thread)
 }
 
-func (s *Session) searchSelected(t *task, r selectedRange, c clauses) (listing, error) {
+func (s *Session) searchSelected(t *task, r selectedRange, c records.Clauses) (listing, error) {
 	search, err := newTableSearch(t.ctx, c, false)
 	if err != nil {
 		return listing{}, err
 	}
 	err = s.eachSelected(t.thread, r, func(next row) bool {
-		search.addRow(t.ctx, next)
-		return !search.isSatisfied()
+		search.Add(t.ctx, next.key, next.value)
+		return !search.IsSatisfied()
 	})
 	if err = cmp.Or(err, t.ctx.Err()); err != nil {
 		return listing{}, err
 	}
-	return search.list(search.Result())
+	return listMatches(search, c, search.Result())
 }
 
 // eachSelected passes the rows of a range to yield, until that returns false. If they did not fit in one response,
@@ -71,7 +73,7 @@ func (s *Session) eachSelected(l *lua.LState, r selectedRange, yield func(row) b
 		return nil
 	}
 	ctx := s.sched.current.ctx
-	where, err := encodeArgs(ctx, r.selection.where)
+	where, err := luatext.EncodeArgs(ctx, r.selection.where)
 	if err != nil {
 		return err
 	}
@@ -80,7 +82,7 @@ func (s *Session) eachSelected(l *lua.LState, r selectedRange, yield func(row) b
 	cursor := s.source(l).Open(r.selection.object)
 	defer cursor.Close()
 	for {
-		args, err := encodeArgs(ctx, []lua.LValue{options})
+		args, err := luatext.EncodeArgs(ctx, []lua.LValue{options})
 		if err != nil {
 			return err
 		}

@@ -8,6 +8,8 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
+	"github.com/syncsh/syncsh/internal/cli/dialect"
+	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/diag"
@@ -39,7 +41,7 @@ func (s *Session) noteFailure(h *handle, err error, callback *lua.LFunction) {
 		s.noteUnawaited(h)
 	case !callback.IsG && callback.Proto.IsVarArg == 0 && callback.Proto.NumParameters < 2:
 		// Only a warning, because a working script may take a nil result for failure.
-		s.Report(DefinitionOf(callback).Diagnostic(diag.LostError, "%s failed, and its callback has no second parameter for the error: %s", h.name, ErrorText(err, false)))
+		s.Report(DefinitionOf(callback).Diagnostic(diag.LostError, "%s failed, and its callback has no second parameter for the error: %s", h.name, luatext.ErrorText(err, false)))
 	}
 }
 
@@ -68,12 +70,12 @@ func (s *Session) noteUnawaited(h *handle) {
 // error, if there are any. It must be called from a task.
 func (s *Session) ReportUnawaited() {
 	u := &s.unawaited
-	var at Position
+	var at dialect.Position
 	if len(u.first) > 0 {
 		at = u.first[0].place
 	}
 	if err := u.err(); err != nil {
-		s.Report(at.Diagnostic(diag.UnawaitedCall, "%s", ErrorText(err, false)))
+		s.Report(at.Diagnostic(diag.UnawaitedCall, "%s", luatext.ErrorText(err, false)))
 	}
 }
 

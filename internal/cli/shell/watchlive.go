@@ -7,6 +7,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/diag"
 	"github.com/syncsh/syncsh/internal/wire"
@@ -99,7 +100,7 @@ func (w *subscription) value(l *lua.LState) lua.LValue {
 // The watch's value is then nil, which an assertion may well expect.
 func (w *subscription) warnOfProblem(problem *command.Error) {
 	if problem != nil && w.fn == nil && w.onError == nil && w.s.conf.Report != nil {
-		w.s.Report(w.place.Diagnostic(diag.LostError, "watch of %s: %s; its value is nil; pass on_error if that is expected", w.name, harmless(ErrorText(problem, false))))
+		w.s.Report(w.place.Diagnostic(diag.LostError, "watch of %s: %s; its value is nil; pass on_error if that is expected", w.name, luatext.Harmless(luatext.ErrorText(problem, false))))
 	}
 }
 
@@ -120,7 +121,7 @@ func firstValue(e client.WatchEvent) lua.LValue {
 	if len(e.Values) == 0 {
 		return lua.LNil
 	}
-	v, _ := luaValue(e.Values[0]) // nil on error
+	v, _ := luatext.FromGo(e.Values[0]) // nil on error
 	return v
 }
 

@@ -9,6 +9,7 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
+	"github.com/syncsh/syncsh/internal/cli/dialect"
 	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
 )
 
@@ -138,7 +139,7 @@ sleep(2)
 func TestInstructions(t *testing.T) {
 	s, _, _ := newSessionInFakeWorld(t, Config{Instructions: 10_000})
 	err := s.Run(context.Background(), "t.lua", `while true do pcall(function() while true do end end) end`, nil)
-	if !errors.Is(err, ErrInstructions) {
+	if !errors.Is(err, dialect.ErrInstructions) {
 		t.Errorf("got %v", err)
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/syncsh/syncsh/internal/api"
+	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/cli/scan"
-	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 )
@@ -27,7 +27,7 @@ func (n tableName) folded() tableName { return tableName{folded(n.schema), folde
 // paths returns what the name may stand for in an object: a field, or else a path such as orders[7].items.
 func (n tableName) paths() []command.Path {
 	paths := []command.Path{{codec.AppendString(nil, n.name)}}
-	if _, nested, err := shell.StatePath("self." + n.name); err == nil && len(nested) > 1 {
+	if _, nested, err := luatext.StatePath("self." + n.name); err == nil && len(nested) > 1 {
 		paths = append(paths, nested)
 	}
 	return paths

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/syncsh/syncsh/client"
-	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/jsonvalue"
 )
@@ -47,7 +47,7 @@ func jsonLines(o client.WatchOptions, e client.WatchEvent) (lines []jsonLine, er
 		return []jsonLine{line}, err
 	}
 	line.Object = o.Object
-	for i, c := range shell.EventChanges(e) {
+	for i, c := range luatext.EventChanges(e) {
 		l := line
 		l.Form = c.Form.String()
 		l.More = i < len(e.Changes)-1

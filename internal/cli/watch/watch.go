@@ -11,8 +11,8 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/api"
+	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/cli/render"
-	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 )
 
@@ -27,7 +27,7 @@ func Print(ctx context.Context, c *client.Client, all []client.WatchOptions, jso
 			if o.Topic != "" && o.Resume { // the events up to index have been replayed
 				index = o.From
 			}
-			fmt.Fprintf(tty.Stderr, "watching %s from index %d\n", shell.WatchName(o), index)
+			fmt.Fprintf(tty.Stderr, "watching %s from index %d\n", luatext.WatchName(o), index)
 		}
 		o.OnOutage = func(why error) { fmt.Fprintf(tty.Stderr, "%v; waiting for a node to respond\n", why) }
 		o.OnDelay = func(why *client.Error) {
@@ -63,7 +63,7 @@ func printOne(ctx context.Context, c *client.Client, o client.WatchOptions, json
 		if json {
 			err = printLines(o, e, jsonLines, render.PrintJSON)
 		} else {
-			err = printLines(o, e, shell.WatchTexts, func(line any) error { _, err := fmt.Fprintln(tty.Stdout, line); return err })
+			err = printLines(o, e, luatext.WatchTexts, func(line any) error { _, err := fmt.Fprintln(tty.Stdout, line); return err })
 		}
 		printing.Unlock()
 		if err != nil {

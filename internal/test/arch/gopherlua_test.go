@@ -33,7 +33,7 @@ func TestGopherLuaVersion(t *testing.T) {
 		}
 	}
 	if !slices.Equal(got, []string{reviewed}) {
-		t.Errorf("go.mod has %q, want %q; compare jumpTable in gopher-lua's vm.go with handlers in internal/cli/shell/luatable/vm.go, "+
+		t.Errorf("go.mod has %q, want %q; compare jumpTable in gopher-lua's vm.go with handlers in internal/cli/luatable/vm.go, "+
 			"and then update this test", got, reviewed)
 	}
 }
@@ -53,9 +53,11 @@ func isRawTableAccess(method *types.Func) bool {
 func TestShellUsesLuatable(t *testing.T) {
 	effort.Integration(t)
 	fset := token.NewFileSet()
-	for selector, selection := range selections(t, fset, "internal/cli/shell") {
-		if method, ok := selection.Obj().(*types.Func); ok && isRawTableAccess(method) {
-			t.Errorf("%s: %s misses keys of a client's table; use package luatable", fset.Position(selector.Sel.Pos()), method.Name())
+	for _, pkg := range []string{"dialect", "luatext", "records", "shell"} {
+		for selector, selection := range selections(t, fset, "internal/cli/"+pkg) {
+			if method, ok := selection.Obj().(*types.Func); ok && isRawTableAccess(method) {
+				t.Errorf("%s: %s misses keys of a client's table; use package luatable", fset.Position(selector.Sel.Pos()), method.Name())
+			}
 		}
 	}
 }

@@ -130,10 +130,10 @@ func requestView[T any](t *testing.T, c *Console, r consoleRequest) (view T, err
 }
 
 // shopRecords reads one page of rows from the table at the given path in the shop object.
-func shopRecords(t *testing.T, c *Console, q recordsQuery, path ...string) records {
+func shopRecords(t *testing.T, c *Console, q recordsQuery, path ...string) recordsPage {
 	t.Helper()
 	q.location = location{"shop", path}
-	r, problem := requestView[records](t, c, consoleRequest{Op: "records", Records: q})
+	r, problem := requestView[recordsPage](t, c, consoleRequest{Op: "records", Records: q})
 	if problem != "" {
 		t.Fatal(problem)
 	}
@@ -143,7 +143,7 @@ func shopRecords(t *testing.T, c *Console, q recordsQuery, path ...string) recor
 // formatRange summarises a page of table rows as "FIRST..LAST", using the keys of its first and
 // last row. It prepends "<" if the table has rows before this page, and appends ">" if it has rows
 // after it.
-func (r records) formatRange() string {
+func (r recordsPage) formatRange() string {
 	if len(r.Rows) == 0 {
 		return "empty"
 	}

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
@@ -198,7 +198,7 @@ func keyOf(encoded []byte) key {
 }
 
 func cellOf(encoded []byte, bytesMax int) cell {
-	text, whole := shell.ValueText(encoded, bytesMax)
+	text, whole := luatext.ValueText(encoded, bytesMax)
 	c := cell{Text: tty.Harmless(text), Kind: kindOf(encoded), Clipped: !whole}
 	switch r := codec.NewReader(encoded); r.Peek() {
 	case codec.KindArray:

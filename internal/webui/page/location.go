@@ -7,7 +7,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/lualib"
@@ -52,7 +52,7 @@ func parseKey(text string) ([]byte, error) {
 	if isBare(text) {
 		return codec.AppendString(nil, text), nil
 	}
-	key, err := shell.ParseValue(text)
+	key, err := luatext.ParseValue(text)
 	if err != nil || kindOf(key) == kindTable || isNil(key) {
 		return nil, fmt.Errorf("invalid key %.100q", text)
 	}

@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/syncsh/syncsh/client"
-	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/wire"
 )
@@ -16,11 +16,11 @@ type outcome struct {
 	Index   uint64   `json:"index,omitempty"`   // the log index of a change
 	Undo    string   `json:"undo,omitempty"`    // the command that takes it back
 
-	// The report of a dry run; see shell.Preview.
-	Text      string              `json:"text,omitempty"`
-	Changes   []shell.FieldChange `json:"changes,omitempty"`
-	Remaining int                 `json:"remaining,omitempty"`
-	Fails     bool                `json:"fails,omitempty"` // it ended with an error
+	// The report of a dry run; see luatext.Preview.
+	Text      string                `json:"text,omitempty"`
+	Changes   []luatext.FieldChange `json:"changes,omitempty"`
+	Remaining int                   `json:"remaining,omitempty"`
+	Fails     bool                  `json:"fails,omitempty"` // it ended with an error
 
 	failure string // the message of that error
 }
@@ -50,7 +50,7 @@ func dryRun(ctx context.Context, c *client.Client, query []byte) (outcome, error
 	if err != nil {
 		return outcome{}, err
 	}
-	p, err := shell.DryRunPreview(r)
+	p, err := luatext.DryRunPreview(r)
 	o := outcome{Text: p.Text, Changes: p.Fields, Remaining: p.Remaining}
 	if failed, ok := errors.AsType[*command.Error](result.Err()); ok {
 		o.Fails = true

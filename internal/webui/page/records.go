@@ -34,8 +34,8 @@ type recordsQuery struct {
 	Seek     string `json:"seek"` // a key as the user typed it; the page starts there instead
 }
 
-// records is one page of a table, or a value that is not a table.
-type records struct {
+// A recordsPage is one page of a table, or a value that is not a table.
+type recordsPage struct {
 	Index uint64      `json:"index"`           // log index of the last read
 	Value *wholeValue `json:"value,omitempty"` // set if it is not a table
 	// Expires is the field of that name in the row that leads here.
@@ -62,17 +62,17 @@ func (c *Console) tableReader(object string, path command.Path) *tableReader {
 	return &tableReader{client: c.client, object: object, path: path, enough: time.Now().Add(c.lookTimeout / 2)}
 }
 
-func (c *Console) records(ctx context.Context, q recordsQuery) (records, error) {
+func (c *Console) records(ctx context.Context, q recordsQuery) (recordsPage, error) {
 	path, err := q.keys()
 	if err != nil {
-		return records{}, err
+		return recordsPage{}, err
 	}
 	out, err := c.tableReader(q.Object, path).records(ctx, q)
 	if client.CodeOf(err) == client.CodeOverloaded && c.mayReadAll() {
 		err = explainMigration(ctx, c.client, q.Object, err)
 	}
 	if err != nil {
-		return records{}, err
+		return recordsPage{}, err
 	}
 	if len(path) != 2 {
 		return out, c.addExpiries(ctx, q.Object, path, out.Rows)
@@ -83,22 +83,22 @@ func (c *Console) records(ctx context.Context, q recordsQuery) (records, error) 
 	return out, err
 }
 
-func (r *tableReader) records(ctx context.Context, q recordsQuery) (records, error) {
+func (r *tableReader) records(ctx context.Context, q recordsQuery) (recordsPage, error) {
 	head, err := r.query(ctx, command.PageQuery{Order: command.Ascending})
 	if err != nil {
-		return records{}, err
+		return recordsPage{}, err
 	}
 	if head.Scalar != nil {
-		return records{Index: r.index, Value: wholeValueOf(head.Scalar)}, nil
+		return recordsPage{Index: r.index, Value: wholeValueOf(head.Scalar)}, nil
 	}
 	entries, err := r.page(ctx, q)
 	if err != nil {
-		return records{}, err
+		return recordsPage{}, err
 	}
-	out := records{Size: head.Size, grid: gridOf(entries, len(r.path) > 0, "")}
+	out := recordsPage{Size: head.Size, grid: gridOf(entries, len(r.path) > 0, "")}
 	if len(entries) > 0 {
 		if out.Earlier, err = r.continues(ctx, entries[0].Key, command.Descending); err != nil {
-			return records{}, err
+			return recordsPage{}, err
 		}
 		out.Later, err = r.continues(ctx, entries[len(entries)-1].Key, command.Ascending)
 	}

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/cli/records"
 	"github.com/syncsh/syncsh/internal/cli/scan"
-	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/wire"
 )
@@ -50,7 +50,7 @@ type matches struct {
 
 // A search reads one version of a table in the background.
 type search struct {
-	*shell.Search
+	*records.Search
 	run   int
 	sort  string
 	path  command.Path
@@ -88,8 +88,8 @@ func (c *Console) startSearch(ctx context.Context, q searchQuery) (s *search, er
 	if s.path, err = q.keys(); err != nil {
 		return nil, err
 	}
-	criteria := shell.Criteria{Filter: q.Filter, Sort: q.Sort, Descending: q.Descending}
-	if s.Search, err = shell.NewSearch(ctx, criteria, matchesMax, matchesBytesMax); err != nil {
+	criteria := records.Criteria{Filter: q.Filter, Sort: q.Sort, Descending: q.Descending}
+	if s.Search, err = records.NewSearch(ctx, criteria, matchesMax, matchesBytesMax); err != nil {
 		return nil, err
 	}
 	cursor := staleSource(ctx, c.client).Open(q.Object)

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/sim/lab"
@@ -121,7 +121,7 @@ func textsOf(e raft.Entry) []rowText {
 }
 
 func textOf(cmd []byte) rowText {
-	c, err := shell.DecodeLogCommand(cmd)
+	c, err := luatext.DecodeLogCommand(cmd)
 	text, own := c.Text, false
 	switch {
 	case err != nil:

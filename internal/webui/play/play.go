@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/signature"
 	"github.com/syncsh/syncsh/internal/sim/lab"
@@ -306,7 +306,7 @@ func (g *game) node(n *lab.Node, objects []Object) Node {
 	}
 	for _, o := range objects {
 		if r, err := g.Ask(n.Name, command.AppendGet(nil, o.Name, nil)); err == nil {
-			out.State = append(out.State, State{o.Name, shell.StateText(r, stateBytesMax)})
+			out.State = append(out.State, State{o.Name, luatext.StateText(r, stateBytesMax)})
 		}
 	}
 	return out

@@ -13,6 +13,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/cli/deploy"
+	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
@@ -83,7 +84,7 @@ func NewPrompt(c Cluster, conf shell.Config, world shell.World) *Prompt {
 	conf.Cluster, conf.World = c, world
 	conf.Out, conf.Err = output{p, LineOut}, output{p, LineError}
 	conf.KeepGoing, conf.Instructions = true, inputInstructions
-	conf.Pretty = &shell.Pretty{Width: func() int { return columns }}
+	conf.Pretty = &luatext.Pretty{Width: func() int { return columns }}
 	conf.Open = func(_ *shell.Session, l *lua.LState) { restrict(l) }
 	p.session = shell.New(conf)
 	p.ended.Go(p.run)
@@ -248,11 +249,11 @@ func (p *Prompt) one(ctx context.Context, text string) {
 
 // explain formats err with its source location and traceback.
 func (p *Prompt) explain(err error, source string) string {
-	text := shell.ErrorText(err, false)
+	text := luatext.ErrorText(err, false)
 	if place := shell.PlaceOf(err, source, p.session.Description()); place != "" {
 		text += "\n" + place
 	}
-	return text + shell.TracebackLines(err)
+	return text + luatext.TracebackLines(err)
 }
 
 // Deploy deploys a script in the background and reports the outcome as a Line.
@@ -261,7 +262,7 @@ func (p *Prompt) Deploy(name, source string) {
 		report, err := deploy.Run(p.ctx, p.cluster, []command.Script{{Name: name, Source: source}})
 		if err != nil {
 			shell.AdviseMigrating(p.ctx, err, p.cluster)
-			p.add(LineRefused, shell.ErrorText(err, false)+shell.DeployPlace(err))
+			p.add(LineRefused, luatext.ErrorText(err, false)+shell.DeployPlace(err))
 			return
 		}
 		p.session.Refresh(p.ctx) // on failure, a later call refreshes the objects again

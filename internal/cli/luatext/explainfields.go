@@ -1,6 +1,4 @@
-package shell
-
-// This file compares the two sides of a dry run's change field by field.
+package luatext
 
 import (
 	"bytes"
@@ -13,6 +11,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/luastd"
 )
 
 // fieldsMax is how many fields of one assigned value are listed, so that a large table doesn't bury the other changes.
@@ -49,7 +48,7 @@ func (c *comparison) compare(path string, before, after command.Seen) {
 		c.compareTables(path, before, after)
 	case isLongRecord(after):
 		c.tally(before, after)
-		c.add(fieldChange(path, clipped(textOfSeen(before)), recordHeading(after)))
+		c.add(fieldChange(path, Clipped(textOfSeen(before)), recordHeading(after)))
 		c.details(func() { c.compareTables(path, command.Seen{}, after) })
 	default:
 		c.addValues(path, before, after)
@@ -61,10 +60,10 @@ func (c *comparison) compareTables(path string, before, after command.Seen) {
 	oldEntries := entriesOfSeen(before)
 	newEntries := entriesOfSeen(after)
 	keys := slices.AppendSeq(slices.Collect(maps.Keys(oldEntries)), maps.Keys(newEntries))
-	slices.SortFunc(keys, compareKeys)
+	slices.SortFunc(keys, luastd.CompareKeys)
 	found := c.total()
 	for _, key := range slices.Compact(keys) {
-		c.compare(path+harmless(keySuffix(key)), oldEntries[key], newEntries[key])
+		c.compare(path+Harmless(KeySuffix(key)), oldEntries[key], newEntries[key])
 	}
 	if c.total() == found && kindOfSeen(before) != kindOfSeen(after) { // clients see the difference
 		c.tally(before, after)
@@ -139,7 +138,7 @@ func (c *comparison) lines(path string) (lines []string) {
 // isLongRecord reports whether v has named fields, and one line would hide some.
 func isLongRecord(v command.Seen) bool { return kindOfSeen(v) == codec.KindMap && isLong(v) }
 
-func isLong(v command.Seen) bool { return len(harmless(textOfSeen(v))) > explainTextMax }
+func isLong(v command.Seen) bool { return len(Harmless(textOfSeen(v))) > ExplainTextMax }
 
 func recordHeading(v command.Seen) string {
 	r := codec.NewReader(v.Value)
@@ -162,11 +161,11 @@ func textOfSeen(v command.Seen) string {
 	if v.TooLarge {
 		return tooLargeToShow
 	}
-	return Format(validValue(v.Value))
+	return Format(ValidValue(v.Value))
 }
 
-// validValue decodes a part of a value that has been decoded before.
-func validValue(encoded []byte) lua.LValue {
+// ValidValue decodes a part of a value that has been decoded before.
+func ValidValue(encoded []byte) lua.LValue {
 	if encoded == nil {
 		return lua.LNil
 	}
@@ -186,7 +185,7 @@ func entriesOfSeen(v command.Seen) map[lua.LValue]command.Seen {
 		}
 	case codec.KindMap:
 		for range r.MapLen() {
-			key := validValue(r.Raw())
+			key := ValidValue(r.Raw())
 			entries[key] = command.Seen{Value: r.Raw()}
 		}
 	}

@@ -1,4 +1,4 @@
-package shell
+package luatext
 
 import (
 	"fmt"
@@ -63,14 +63,14 @@ func DecodeLogCommand(b []byte) (LogCommand, error) {
 	switch c.Kind {
 	case command.Call:
 		var args []lua.LValue
-		args, err = decodeValues(c.Args)
+		args, err = DecodeValues(c.Args)
 		l.Args, l.Text = plainList(args), fmt.Sprintf("%s:%s(%s)", c.Object, c.Method, formatList(args))
 	case command.Exec:
 		var args []lua.LValue
-		args, err = decodeValues(c.Args)
+		args, err = DecodeValues(c.Args)
 		fields(append([]lua.LValue{lua.LString(c.Source)}, args...)...)
 		if undo, ok := c.Undo(); ok {
-			l.Text = "undo " + harmless(undo.Arguments())
+			l.Text = "undo " + Harmless(undo.Arguments())
 		}
 		if len(l.Text) > chunkTextMax {
 			l.Text = fmt.Sprintf("%s... (%d bytes; --json shows all)", clipText(l.Text, chunkTextMax), len(c.Source))

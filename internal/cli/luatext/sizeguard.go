@@ -1,4 +1,4 @@
-package shell
+package luatext
 
 import (
 	"context"
@@ -7,7 +7,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 
 	"github.com/syncsh/syncsh/internal/cli/clierr"
-	"github.com/syncsh/syncsh/internal/cli/shell/luatable"
+	"github.com/syncsh/syncsh/internal/cli/luatable"
 	"github.com/syncsh/syncsh/internal/command"
 )
 
@@ -27,16 +27,16 @@ const (
 const repetitionHint = "a table counts each time it appears"
 
 var (
-	errArgumentsTooLarge = &command.Error{
+	ErrArgumentsTooLarge = &command.Error{
 		Code:    command.CodeBadArgument,
 		Message: fmt.Sprintf("request too large: the arguments exceed the limit of %d bytes; %s", argumentBytesMax, repetitionHint),
 	}
 	errTextTooLarge = &LuaError{Text: "table too large to convert to text; " + repetitionHint}
 )
 
-// A sizeGuard stops the conversion of values that are too large, or whose task is interrupted.
+// A SizeGuard stops the conversion of values that are too large, or whose task is interrupted.
 // Memory is no bound on their size: t = {t, t}, sixty times over, takes a few kilobytes.
-type sizeGuard struct {
+type SizeGuard struct {
 	ctx      context.Context
 	values   []lua.LValue // nil once they are measured
 	bytesMax int
@@ -44,17 +44,18 @@ type sizeGuard struct {
 	checked  int // the size of the output at the last check
 }
 
-func argumentGuard(ctx context.Context, args []lua.LValue) *sizeGuard {
-	return &sizeGuard{ctx: ctx, values: args, bytesMax: argumentBytesMax, tooLarge: errArgumentsTooLarge}
+func argumentGuard(ctx context.Context, args []lua.LValue) *SizeGuard {
+	return &SizeGuard{ctx: ctx, values: args, bytesMax: argumentBytesMax, tooLarge: ErrArgumentsTooLarge}
 }
 
-func textGuard(ctx context.Context, values ...lua.LValue) *sizeGuard {
-	return &sizeGuard{ctx: ctx, values: values, bytesMax: textBytesMax, tooLarge: errTextTooLarge}
+// TextGuard returns a guard for converting values to text or JSON.
+func TextGuard(ctx context.Context, values ...lua.LValue) *SizeGuard {
+	return &SizeGuard{ctx: ctx, values: values, bytesMax: textBytesMax, tooLarge: errTextTooLarge}
 }
 
 // check returns an error if the conversion must stop, given the size of its output so far. Small
 // values are never measured. A nil guard allows everything.
-func (g *sizeGuard) check(written int) error {
+func (g *SizeGuard) check(written int) error {
 	if g == nil || written-g.checked < guardBytes {
 		return nil
 	}

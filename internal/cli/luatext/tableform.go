@@ -1,4 +1,4 @@
-package shell
+package luatext
 
 import (
 	"runtime"
@@ -14,7 +14,7 @@ type tableForm uint8
 
 const (
 	usualForm   tableForm = iota
-	emptyList             // an array without elements
+	EmptyList             // an array without elements
 	numberedMap           // a map with the keys 1 to n
 )
 
@@ -30,12 +30,13 @@ var sawNumberedMap atomic.Bool
 // isArray reports whether t, whose keys are exactly 1 to n, is encoded as an array.
 func isArray(t *lua.LTable, n int) bool {
 	if n == 0 {
-		return formOf(t) == emptyList
+		return FormOf(t) == EmptyList
 	}
-	return !sawNumberedMap.Load() || formOf(t) != numberedMap
+	return !sawNumberedMap.Load() || FormOf(t) != numberedMap
 }
 
-func setForm(t *lua.LTable, form tableForm) {
+// SetForm records the form that a table came in.
+func SetForm(t *lua.LTable, form tableForm) {
 	if form == usualForm {
 		return
 	}
@@ -47,7 +48,8 @@ func setForm(t *lua.LTable, form tableForm) {
 	runtime.AddCleanup(t, func(key weak.Pointer[lua.LTable]) { tableForms.Delete(key) }, key)
 }
 
-func formOf(t *lua.LTable) tableForm {
+// FormOf returns the form that SetForm has recorded.
+func FormOf(t *lua.LTable) tableForm {
 	stored, _ := tableForms.Load(weak.Make(t))
 	form, _ := stored.(tableForm)
 	return form

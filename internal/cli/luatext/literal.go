@@ -1,12 +1,9 @@
-package shell
+package luatext
 
 import (
-	"context"
 	"errors"
-	"fmt"
 	"math"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -14,13 +11,10 @@ import (
 	"github.com/yuin/gopher-lua/ast"
 	"github.com/yuin/gopher-lua/parse"
 
-	"github.com/syncsh/syncsh/internal/api"
-	"github.com/syncsh/syncsh/internal/cli/shell/luatable"
-	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/cli/luatable"
 	"github.com/syncsh/syncsh/internal/lua/luacode"
 	"github.com/syncsh/syncsh/internal/lua/lualib"
 	"github.com/syncsh/syncsh/internal/lua/luatoken"
-	"github.com/syncsh/syncsh/internal/lua/signature"
 )
 
 // ParseArg parses a command-line argument. It recognises nil, true, false, quoted strings,
@@ -35,17 +29,26 @@ func ParseArg(arg string) (lua.LValue, error) {
 	isOneString := isText && luatoken.First(arg).Text == arg
 	isKeyword := arg == "nil" || arg == "true" || arg == "false"
 	if isOneString || isTable || isKeyword {
-		if ret := parseExpression(arg); ret != nil {
-			if v, ok := literal(ret.Exprs[0], 0); ok {
-				// The compiler rejects integers that would lose precision.
-				if _, err := luacode.Compile([]ast.Stmt{ret}, nil, "argument", &dialect); err != nil {
-					return lua.LNil, errors.New(err.(*luacode.Error).Text)
+		if ret := ParseExpression(arg); ret != nil {
+			if v, ok := Literal(ret.Exprs[0], 0); ok {
+				if err := checkPrecision(ret.Exprs[0]); err != nil {
+					return lua.LNil, err
 				}
 				return v, nil
 			}
 		}
 	}
 	return lua.LString(arg), nil
+}
+
+// checkPrecision returns the compiler's error if a constant has an integer that would lose precision.
+func checkPrecision(constant ast.Expr) error {
+	neverRun := luacode.Dialect{Table: lua.LNil, More: lua.LNil}
+	_, err := luacode.Compile([]ast.Stmt{&ast.ReturnStmt{Exprs: []ast.Expr{constant}}}, nil, "value", &neverRun)
+	if invalid, ok := errors.AsType[*luacode.Error](err); ok {
+		return errors.New(invalid.Text)
+	}
+	return err
 }
 
 // decimalNotation matches a decimal number without leading zeros, which belong to an id or mean octal.
@@ -72,8 +75,8 @@ func significantDigits(number string) string {
 	return strings.Trim(strings.Replace(mantissa, ".", "", 1), "+-0")
 }
 
-// parseExpression parses "return " + text. It returns nil unless text is one expression.
-func parseExpression(text string) *ast.ReturnStmt {
+// ParseExpression parses "return " + text. It returns nil unless text is one expression.
+func ParseExpression(text string) *ast.ReturnStmt {
 	stmts, err := parse.Parse(strings.NewReader("return "+text+"\n"), "expression")
 	if err != nil || len(stmts) != 1 {
 		return nil
@@ -85,8 +88,8 @@ func parseExpression(text string) *ast.ReturnStmt {
 	return ret
 }
 
-// literal returns the value of e and reports whether e is a constant.
-func literal(e ast.Expr, depth int) (lua.LValue, bool) {
+// Literal returns the value of e and reports whether e is a constant.
+func Literal(e ast.Expr, depth int) (lua.LValue, bool) {
 	if depth > depthMax {
 		return nil, false
 	}
@@ -103,7 +106,7 @@ func literal(e ast.Expr, depth int) (lua.LValue, bool) {
 		n, ok := lualib.ParseNumber(e.Value)
 		return lua.LNumber(n), ok
 	case *ast.UnaryMinusOpExpr:
-		v, _ := literal(e.Expr, depth+1)
+		v, _ := Literal(e.Expr, depth+1)
 		n, ok := v.(lua.LNumber)
 		return -n, ok
 	case *ast.TableExpr:
@@ -116,7 +119,7 @@ func tableLiteral(e *ast.TableExpr, depth int) (lua.LValue, bool) {
 	t := &lua.LTable{Metatable: lua.LNil}
 	next := 1
 	for _, f := range e.Fields {
-		v, ok := literal(f.Value, depth+1)
+		v, ok := Literal(f.Value, depth+1)
 		if !ok {
 			return nil, false
 		}
@@ -125,57 +128,10 @@ func tableLiteral(e *ast.TableExpr, depth int) (lua.LValue, bool) {
 			next++
 			continue
 		}
-		k, ok := literal(f.Key, depth+1)
-		if !ok || setField(t, k, v) != nil {
+		k, ok := Literal(f.Key, depth+1)
+		if !ok || SetField(t, k, v) != nil {
 			return nil, false
 		}
 	}
 	return t, true
-}
-
-// CallParsed calls a method and prints its results. args holds the command-line words as
-// parsed by ParseArg. A parameter declared as a string receives the original word instead, and
-// one declared as a number the result of ParseDecimal, if it has one.
-// The known argument describes the objects; if it is nil, the description is fetched.
-func (s *Session) CallParsed(ctx context.Context, known *command.Description, name, method string, args []lua.LValue, words []string) error {
-	return s.do(ctx, func(t *task) error {
-		if known != nil {
-			s.catalog.current.Store(&api.Catalog{CatalogResult: command.CatalogResult{Description: *known, Partial: true}})
-		} else if err := s.refresh(t.thread, name); err != nil {
-			return err
-		}
-		m, err := s.findMethod(name, method)
-		if err != nil {
-			return err
-		}
-		if len(args) > len(m.Params) && !slices.Contains(m.Params, "...") {
-			return &command.Error{Code: command.CodeBadArgument, Message: fmt.Sprintf("%s:%s(%s) can't take %d arguments; quote one that contains spaces",
-				name, method, strings.Join(m.Params, ", "), len(args))}
-		}
-		about, err := s.about(t.thread, name)
-		if err != nil {
-			return err
-		}
-		signatures := signature.Read(about)
-		declared, types := signatures.Of(name, m), signatures.Types
-		for i, word := range words {
-			param := declared.Param(i)
-			omitted := args[i] == lua.LNil && param.Optional
-			if args[i].Type() != lua.LTString && !omitted && types.Only(param.Type, signature.String) {
-				args[i] = lua.LString(word)
-			}
-			if n, ok := ParseDecimal(word); ok && types.Only(param.Type, signature.Number) {
-				args[i] = n
-			}
-		}
-		p := s.proxyOf(name)
-		results, err := Call(t.thread, s.method(t.thread, proxyIn(p), method), append([]lua.LValue{p}, args...)...)
-		if err != nil {
-			return err
-		}
-		if s.JSON.Load() && len(results) == 0 {
-			s.writeLine("null")
-		}
-		return s.printResults(results)
-	})
 }

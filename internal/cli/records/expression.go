@@ -1,4 +1,4 @@
-package shell
+package records
 
 import (
 	"context"
@@ -13,7 +13,9 @@ import (
 	"github.com/yuin/gopher-lua/ast"
 
 	"github.com/syncsh/syncsh/internal/cli/clierr"
-	"github.com/syncsh/syncsh/internal/cli/shell/luatable"
+	"github.com/syncsh/syncsh/internal/cli/dialect"
+	"github.com/syncsh/syncsh/internal/cli/luatable"
+	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/lua/luacode"
 	"github.com/syncsh/syncsh/internal/lua/lualib"
@@ -60,31 +62,31 @@ func compileRecordExpr(ctx context.Context, what, source string, variables map[s
 	if len(source) > recordExprBytesMax {
 		return nil, &clierr.UsageError{Text: fmt.Sprintf("the %s is longer than %d bytes", what, recordExprBytesMax)}
 	}
-	for _, name := range variablesIn(source) {
+	for _, name := range VariablesIn(source) {
 		if variables["$"+name] == nil {
 			return nil, clierr.Usagef("the %s can't use $%s here; only .table has the prompt's variables", what, name)
 		}
 	}
 	code, prefix := variablesAsNames(source)
-	ret := parseExpression(code)
+	ret := luatext.ParseExpression(code)
 	if ret == nil {
 		return nil, &clierr.UsageError{Text: fmt.Sprintf(`the %s is not a Lua expression; the operators are == ~= < <= > >= and or not, as in status == "late" and total > 5000`, what)}
 	}
-	e := &recordExpr{lua: newRecordState(), guard: untraced, variablePrefix: prefix}
+	e := &recordExpr{lua: newRecordState(), guard: dialect.Untraced, variablePrefix: prefix}
 	for name, v := range variables {
 		e.lua.SetGlobal(name, v)
 	}
 	if err := e.bind(ret.Exprs[0]); err != nil {
 		return nil, &clierr.UsageError{Text: fmt.Sprintf("the %s can't %v", what, err)}
 	}
-	proto, err := luacode.Compile([]ast.Stmt{ret}, nil, "record", &dialect)
+	proto, err := luacode.Compile([]ast.Stmt{ret}, nil, "record", dialect.New())
 	if invalid, ok := errors.AsType[*luacode.Error](err); ok {
 		return nil, &clierr.UsageError{Text: fmt.Sprintf("invalid %s: %s", what, invalid.Text)}
 	} else if err != nil {
 		return nil, err
 	}
 	e.function = e.lua.NewFunctionFromProto(proto)
-	e.lua.SetContext(metered{ctx, &e.steps})
+	e.lua.SetContext(dialect.WithBudget(ctx, &e.steps))
 	return e, nil
 }
 
@@ -94,22 +96,22 @@ func newRecordState() *lua.LState {
 	l := lua.NewState(lua.Options{SkipOpenLibs: true})
 	luatable.Enable(l)
 	define := func(name string, f lua.LGFunction) { l.SetGlobal(name+"()", l.NewFunction(f)) }
-	for name, f := range luastd.Math(hostOf) {
+	for name, f := range luastd.Math(dialect.HostOf) {
 		define("math."+name, f)
 	}
-	for name, f := range luastd.Strings(hostOf) {
+	for name, f := range luastd.Strings(dialect.HostOf) {
 		define("string."+name, f)
 	}
-	define("tonumber", basics["tonumber"])
-	define("tostring", basics["tostring"])
-	define("type", func(l *lua.LState) int { return Return(l, lua.LString(l.CheckAny(1).Type().String())) })
+	define("tonumber", dialect.Basics["tonumber"])
+	define("tostring", dialect.Basics["tostring"])
+	define("type", func(l *lua.LState) int { return luastd.Push(l, lua.LString(l.CheckAny(1).Type().String())) })
 	began := lua.LNumber(time.Now().UnixMilli()) / 1000
-	define("now", func(l *lua.LState) int { return Return(l, began) })
+	define("now", func(l *lua.LState) int { return luastd.Push(l, began) })
 
 	ofStrings := l.NewTable()
-	ofStrings.RawSetString("__index", functions(l, luastd.Strings(hostOf)))
+	ofStrings.RawSetString("__index", l.SetFuncs(l.NewTable(), luastd.Strings(dialect.HostOf)))
 	for _, op := range []string{"add", "sub", "mul", "div", "unm"} {
-		ofStrings.RawSetString("__"+op, l.NewFunction(basics[op]))
+		ofStrings.RawSetString("__"+op, l.NewFunction(dialect.Basics[op]))
 	}
 	l.SetMetatable(lua.LString(""), ofStrings)
 	return l
@@ -125,7 +127,7 @@ func (e *recordExpr) bind(expressions ...ast.Expr) error {
 		case *ast.IdentExpr:
 			e.bindName(x)
 		case *ast.AttrGetExpr:
-			if key, ok := x.Key.(*ast.StringExpr); ok && dottedName(x.Object) == valueHeading {
+			if key, ok := x.Key.(*ast.StringExpr); ok && dottedName(x.Object) == ValueHeading {
 				e.addField(key.Value, false)
 			}
 			parts = []ast.Expr{x.Object, x.Key}
@@ -171,9 +173,9 @@ func (e *recordExpr) bindName(name *ast.IdentExpr) {
 	}
 	e.recordNames++
 	switch name.Value {
-	case keyHeading:
+	case KeyHeading:
 		e.usesKey = true
-	case valueHeading:
+	case ValueHeading:
 		e.usesValue = true
 	default:
 		e.addField(name.Value, true)
@@ -194,13 +196,13 @@ func (e *recordExpr) bindComparison(x *ast.RelationalOpExpr) error {
 		return err
 	}
 	quoted, isQuoted := x.Lhs.(*ast.StringExpr)
-	if _, isLiteral := literal(x.Lhs, 0); isLiteral && !isQuoted {
+	if _, isLiteral := luatext.Literal(x.Lhs, 0); isLiteral && !isQuoted {
 		quoted, isQuoted = x.Rhs.(*ast.StringExpr)
 	}
 	if !isQuoted {
 		return nil
 	}
-	return fmt.Errorf("compare the text %s with a constant; for that field, write %s[%[1]s]", lualib.PrintableLiteral(quoted.Value), valueHeading)
+	return fmt.Errorf("compare the text %s with a constant; for that field, write %s[%[1]s]", lualib.PrintableLiteral(quoted.Value), ValueHeading)
 }
 
 func (e *recordExpr) bindCallee(call *ast.FuncCallExpr) error {
@@ -239,18 +241,18 @@ func (e *recordExpr) evaluate(key, record []byte) (lua.LValue, error) {
 		return nil, err
 	}
 	if e.usesKey {
-		if err := e.set(keyHeading, key); err != nil {
+		if err := e.set(KeyHeading, key); err != nil {
 			return nil, err
 		}
 	}
 	if e.usesValue {
-		if err := e.set(valueHeading, record); err != nil {
+		if err := e.set(ValueHeading, record); err != nil {
 			return nil, err
 		}
 	}
 	e.steps = recordSteps + len(record)
 	defer e.lua.SetTop(0)
-	Return(e.lua, e.guard, e.function)
+	luastd.Push(e.lua, e.guard, e.function)
 	if err := luacode.PCall(e.lua, 1, 1, nil); err != nil {
 		e.guard = unworded // only the first error is shown, and a million may follow
 		return nil, recordError{err, e.steps < 0}
@@ -259,7 +261,7 @@ func (e *recordExpr) evaluate(key, record []byte) (lua.LValue, error) {
 }
 
 // unworded is like untraced, but takes no time to improve an error's message.
-var unworded = goFunction(func(l *lua.LState) int {
+var unworded = dialect.GoFunction(func(l *lua.LState) int {
 	l.Panic = func(l *lua.LState) {
 		panic(&lua.ApiError{Type: lua.ApiErrorRun, Object: l.Get(-1), StackTrace: "none"})
 	}
@@ -295,7 +297,7 @@ func (e *recordExpr) setFields(record []byte) error {
 }
 
 func (e *recordExpr) set(name string, encoded []byte) error {
-	v, err := decodeOne(encoded)
+	v, err := luatext.Decode(encoded)
 	e.lua.G.Global.RawSetString(name, v)
 	return err
 }
@@ -316,5 +318,11 @@ func (e recordError) Error() string {
 	if failed, ok := errors.AsType[*lua.ApiError](e.cause); ok {
 		text = failed.Object.String()
 	}
-	return clipped(strings.Replace(recordPosition.ReplaceAllString(text, ""), "(global '", "(field '", 1))
+	return luatext.Clipped(strings.Replace(recordPosition.ReplaceAllString(text, ""), "(global '", "(field '", 1))
 }
+
+// These name the first column of .table, and that of the values that are not records.
+const (
+	KeyHeading   = "KEY"
+	ValueHeading = "VALUE"
+)

@@ -1,4 +1,4 @@
-package shell
+package records
 
 import (
 	"bytes"
@@ -11,10 +11,12 @@ import (
 	lua "github.com/yuin/gopher-lua"
 
 	"github.com/syncsh/syncsh/internal/cli/clierr"
+	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/cli/scan"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/luastd"
 )
 
 // Criteria choose and order the entries of a table. Filter and Sort are Lua expressions over a record's
@@ -28,7 +30,7 @@ type Criteria struct {
 // A Search finds the entries that meet Criteria, for the console and for .table. One goroutine adds the
 // entries, and any may call Result.
 type Search struct {
-	clauses         clauses
+	clauses         Clauses
 	filter, groupBy *recordExpr   // nil if there is none
 	sort            []*recordExpr // for each of clauses.order, unless that is for the groups
 	bytesMax        int
@@ -64,34 +66,35 @@ type SearchResult struct {
 // NewSearch returns a search that keeps the first limit matches, or fewer if they exceed bytesMax. A limit
 // of 0 keeps all. It stops when ctx is done.
 func NewSearch(ctx context.Context, c Criteria, limit, bytesMax int) (*Search, error) {
-	asked := clauses{filter: c.Filter}
+	asked := Clauses{filter: c.Filter}
 	if c.Sort != "" {
 		asked.order = []sortKey{{c.Sort, c.Descending}}
 	}
-	return newSearch(ctx, asked, limit, bytesMax)
+	return NewClauseSearch(ctx, asked, limit, bytesMax)
 }
 
-func newSearch(ctx context.Context, c clauses, limit, bytesMax int) (s *Search, err error) {
+// NewClauseSearch is like NewSearch, for the clauses of .table.
+func NewClauseSearch(ctx context.Context, c Clauses, limit, bytesMax int) (s *Search, err error) {
 	s = &Search{clauses: c, limit: limit, bytesMax: bytesMax, groups: groups{positions: map[string]int{}}}
 	if c.filter != "" {
-		if s.filter, err = compileRecordExpr(ctx, "filter", c.filter, c.variables); err != nil {
+		if s.filter, err = compileRecordExpr(ctx, "filter", c.filter, c.Variables); err != nil {
 			return nil, err
 		}
 	}
-	if c.groupBy != "" {
-		if _, isConstant := constantKey(c.groupBy); isConstant {
-			return nil, clierr.Usagef("a constant gives no groups; count by %s[%s]", valueHeading, c.groupBy)
+	if c.GroupBy != "" {
+		if _, isConstant := luatext.ConstantKey(c.GroupBy); isConstant {
+			return nil, clierr.Usagef("a constant gives no groups; count by %s[%s]", ValueHeading, c.GroupBy)
 		}
-		if s.groupBy, err = compileRecordExpr(ctx, "grouping", c.groupBy, c.variables); err != nil {
+		if s.groupBy, err = compileRecordExpr(ctx, "grouping", c.GroupBy, c.Variables); err != nil {
 			return nil, err
 		}
 		return s, c.checkGroupOrder()
 	}
 	for _, key := range c.order {
-		if _, isConstant := constantKey(key.source); isConstant {
-			return nil, clierr.Usagef("a constant gives no order; sort by %s[%s]", valueHeading, key.source)
+		if _, isConstant := luatext.ConstantKey(key.source); isConstant {
+			return nil, clierr.Usagef("a constant gives no order; sort by %s[%s]", ValueHeading, key.source)
 		}
-		e, err := compileRecordExpr(ctx, "order", key.source, c.variables)
+		e, err := compileRecordExpr(ctx, "order", key.source, c.Variables)
 		if err != nil {
 			return nil, err
 		}
@@ -100,11 +103,11 @@ func newSearch(ctx context.Context, c clauses, limit, bytesMax int) (s *Search, 
 	return s, nil
 }
 
-// isSatisfied reports whether a limit is reached that no later entry can affect. Only the goroutine that
+// IsSatisfied reports whether a limit is reached that no later entry can affect. Only the goroutine that
 // adds entries may call it without s.mu.
-func (s *Search) isSatisfied() bool {
-	takesFirst := s.clauses.limit > 0 && s.sort == nil && !s.clauses.counts
-	return takesFirst && s.result.Matched >= s.clauses.limit
+func (s *Search) IsSatisfied() bool {
+	takesFirst := s.clauses.Limit > 0 && s.sort == nil && !s.clauses.Counts
+	return takesFirst && s.result.Matched >= s.clauses.Limit
 }
 
 // errSatisfied ends a scan early.
@@ -113,7 +116,7 @@ var errSatisfied = errors.New("the search has all its matches")
 // Scan searches the table at a path, of which page is the first page for scan.All. It holds one page at a time.
 func (s *Search) Scan(ctx context.Context, c *scan.Cursor, path command.Path, page command.TablePage) error {
 	err := c.Each(path, page, func(e command.Entry) error {
-		if s.isSatisfied() {
+		if s.IsSatisfied() {
 			return errSatisfied
 		}
 		if e.Value == nil {
@@ -169,8 +172,20 @@ func (s *Search) expressions() []*recordExpr {
 	return slices.DeleteFunc(append([]*recordExpr{s.filter, s.groupBy}, s.sort...), func(e *recordExpr) bool { return e == nil })
 }
 
-func (s *Search) namesFields() bool {
+// NamesFields reports whether an expression names a field of the records.
+func (s *Search) NamesFields() bool {
 	return slices.ContainsFunc(s.expressions(), func(e *recordExpr) bool { return len(e.fields) > 0 })
+}
+
+// Add searches an entry that the client holds.
+func (s *Search) Add(ctx context.Context, key, value lua.LValue) {
+	e := command.Entry{Key: luatext.EncodeKey(key)}
+	var err error
+	if e.Value, err = (luatext.Encoder{AnyTable: true, Guard: luatext.TextGuard(ctx, value)}).Value(nil, value, ValueHeading, 0); err != nil {
+		s.fail(e.Key, err)
+		return
+	}
+	s.add(Match{Entry: e}, e.Value)
 }
 
 // add keeps m if the record meets the criteria.
@@ -183,7 +198,7 @@ func (s *Search) add(m Match, record []byte) {
 		return
 	}
 	s.result.Matched++
-	if s.clauses.counts || (s.worst != nil && s.compare(&m, s.worst) >= 0) {
+	if s.clauses.Counts || (s.worst != nil && s.compare(&m, s.worst) >= 0) {
 		return
 	}
 	kept := &Match{Entry: command.Entry{Key: bytes.Clone(m.Key), Value: bytes.Clone(m.Value)}, Size: m.Size, order: m.order} // or it would retain its page
@@ -220,10 +235,11 @@ func (s *Search) evaluate(m *Match, record []byte) (matches bool, err error) {
 
 // sortable returns v, or nil if it has no order, like a table.
 func sortable(v lua.LValue) lua.LValue {
-	if keyRank(v) == rankNoKey {
-		return lua.LNil
+	switch v.(type) {
+	case lua.LBool, lua.LNumber, lua.LString:
+		return v
 	}
-	return v
+	return lua.LNil
 }
 
 // fail counts an entry that can't be searched.
@@ -239,8 +255,8 @@ func (s *Search) count(key []byte, err error) {
 		return
 	}
 	if s.result.Failed++; s.result.Failed == 1 {
-		text, _ := ValueText(key, explainTextMax)
-		s.result.FirstError = fmt.Sprintf("at key %s: %v", harmless(text), err)
+		text, _ := luatext.ValueText(key, luatext.ExplainTextMax)
+		s.result.FirstError = fmt.Sprintf("at key %s: %v", luatext.Harmless(text), err)
 	}
 }
 
@@ -266,11 +282,11 @@ func (s *Search) compare(a, b *Match) int {
 func (k sortKey) compare(a, b lua.LValue) int {
 	switch {
 	case a == lua.LNil || b == lua.LNil:
-		return keyRank(a) - keyRank(b)
+		return luastd.CompareKeys(b, a) // which puts nil first
 	case k.descending:
-		return compareKeys(b, a)
+		return luastd.CompareKeys(b, a)
 	}
-	return compareKeys(a, b)
+	return luastd.CompareKeys(a, b)
 }
 
 // trim sorts the matches, and drops those beyond the limits. Equal ones stay in the order of the table.
@@ -297,7 +313,7 @@ func (s *Search) Result() SearchResult {
 	s.trim()
 	result := s.result
 	result.Matches = slices.Clone(result.Matches)
-	if s.isSatisfied() { // a later entry may have any field
+	if s.IsSatisfied() { // a later entry may have any field
 		return result
 	}
 	for _, e := range s.expressions() {
@@ -317,7 +333,7 @@ func (r SearchResult) Warnings() (lines []string) {
 		lines = append(lines, fmt.Sprintf("left out %s for which the expression failed, first %s", tty.Count(r.Failed, "row"), r.FirstError))
 	}
 	for _, name := range r.Absent {
-		lines = append(lines, "no row has the field "+harmless(keyText(lua.LString(name))))
+		lines = append(lines, "no row has the field "+luatext.Harmless(luatext.KeyText(lua.LString(name))))
 	}
 	return lines
 }

@@ -1,4 +1,4 @@
-package shell
+package luatext
 
 import (
 	"fmt"
@@ -45,7 +45,7 @@ func TestChangesAreShownByField(t *testing.T) {
 		{`{1, 2, {p = PLOT, z = 1}}`, `{2, {p = PLOT, z = 2}}`, `t  3 items -> 2 items: 1 removed, 1 changed|  removed [1]  1|  t[3].z  1 -> 2`},
 		{`{1}`, `{{p = PLOT, z = 2}, 1}`, `t  1 item -> 2 items: 1 inserted|  inserted [1]  (2 fields)|  t[1].p  nil -> PLOT|  t[1].z  nil -> 2`},
 	} {
-		x, err := explained(dryRunOf(t, c.before, c.after))
+		x, err := DecodeExplanation(dryRunOf(t, c.before, c.after))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -69,11 +69,11 @@ func TestPreviewCountsTheFieldsThatItOmits(t *testing.T) {
 	if f := p.Fields[0]; f.Path != "t.f000" || f.Old != "nil" || f.New != "1" {
 		t.Errorf("the first field is %+v", f)
 	}
-	x, _ := explained(r)
-	if got := x.text(); !strings.Contains(got, "and 7 more in t\n") {
+	x, _ := DecodeExplanation(r)
+	if got := x.Text(); !strings.Contains(got, "and 7 more in t\n") {
 		t.Errorf("the text doesn't count the rest:\n%s", got)
 	}
-	if got := x.summary(); !strings.Contains(got, "and 104 more\nin all   t: 107 added\n") {
+	if got := x.Summary(); !strings.Contains(got, "and 104 more\nin all   t: 107 added\n") {
 		t.Errorf("the summary doesn't count the rest:\n%s", got)
 	}
 }

@@ -1,4 +1,4 @@
-package shell
+package luatext
 
 import (
 	"bytes"
@@ -35,7 +35,7 @@ func explainChange(place ChangedPlace, change command.Changed) explainedChange {
 	c.byField.compare(place.Path, change.Old, change.New)
 	if edits, ok := listdiff.Of(change); ok {
 		for _, edit := range edits.First {
-			c.Edits = append(c.Edits, editJSON{edit.Op, edit.Position, plainOrText(validValue(edit.Value))})
+			c.Edits = append(c.Edits, editJSON{edit.Op, edit.Position, plainOrText(ValidValue(edit.Value))})
 		}
 		c.EditsLeftOut = edits.LeftOut()
 	}
@@ -95,7 +95,7 @@ func (c *comparison) addItem(list string, item itemChange) {
 	}
 	switch {
 	case item.after.Value == nil:
-		text := clipped(textOfSeen(item.before))
+		text := Clipped(textOfSeen(item.before))
 		c.add(FieldChange{Path: path, Old: text, New: "(removed)", line: "removed " + key + "  " + text})
 	case item.before.Value != nil:
 		c.compare(path, item.before, item.after)
@@ -103,7 +103,7 @@ func (c *comparison) addItem(list string, item itemChange) {
 		inserted(recordHeading(item.after))
 		c.compareTables(path, item.before, item.after)
 	default:
-		inserted(clipped(textOfSeen(item.after)))
+		inserted(Clipped(textOfSeen(item.after)))
 	}
 }
 

@@ -1,4 +1,4 @@
-package shell
+package luatext
 
 import (
 	"fmt"
@@ -32,7 +32,7 @@ var rowStyles = map[string]rowStyle{
 var valueStyle = rowStyle{lead: "|   --> ", joint: "; "}
 
 func sourcePlace(script string, line uint64) string {
-	return harmless(script) + ":" + strconv.FormatUint(line, 10)
+	return Harmless(script) + ":" + strconv.FormatUint(line, 10)
 }
 
 // rowLines formats the rows of a trace.
@@ -43,7 +43,7 @@ func rowLines(rows []command.TraceRow) (lines []string) {
 	}
 	joint := ""
 	for i, r := range rows {
-		text := harmless(r.Text)
+		text := Harmless(r.Text)
 		style, startsLine := rowStyles[r.Kind]
 		if !startsLine {
 			style = valueStyle
@@ -74,7 +74,7 @@ func costLines(t command.Traced, charged uint64) []string {
 	}
 	others := t.Steps
 	for _, c := range t.Costs {
-		add(c.Steps, c.Bytes, c.Runs, sourcePlace(c.Script, c.Line)+"  "+harmless(c.Text))
+		add(c.Steps, c.Bytes, c.Runs, sourcePlace(c.Script, c.Line)+"  "+Harmless(c.Text))
 		others -= c.Steps
 	}
 	if others > 0 {
@@ -84,4 +84,60 @@ func costLines(t command.Traced, charged uint64) []string {
 		add(charged-t.Steps, "", "", "outside any line, such as arguments, results and indexes")
 	}
 	return lines
+}
+
+// TraceLines formats a traced call and its outcome. It omits the list of effects, since the rows have them.
+func (x *Explanation) TraceLines(t command.Traced, o command.TraceOptions) []string {
+	lines := rowLines(t.Rows)
+	overBudget := x.Error != nil && x.Error.Code == command.CodeBudget.String()
+	switch {
+	case t.Steps == 0:
+		lines = append(lines, "no method ran")
+	case o.Rows > 0 && !overBudget:
+	case x.Error != nil: // it may have forfeited the rest of its budget
+		lines = append(lines, costLines(t, t.Steps)...)
+	default:
+		lines = append(lines, costLines(t, x.Steps)...)
+	}
+	for _, part := range x.sections {
+		if part.label == changesLabel {
+			break
+		}
+		if part.label != "printed" {
+			lines = append(lines, part.format(part.lines)...)
+		}
+	}
+	return lines
+}
+
+// A ReplayedCommand is the trace and outcome of a logged command.
+type ReplayedCommand struct {
+	Ran     bool           `json:"ran"`
+	Results []any          `json:"results,omitempty"`
+	Error   *failureJSON   `json:"error,omitempty"`
+	Steps   uint64         `json:"steps"`
+	Bytes   uint64         `json:"bytes"`
+	Trace   command.Traced `json:"trace"`
+
+	Lines []string `json:"-"` // the same as text
+}
+
+// Replayed decodes the replay of a logged command.
+func Replayed(c LogCommand, t command.TracedCommand, o command.TraceOptions) (ReplayedCommand, error) {
+	x := Explanation{Steps: t.Steps}
+	if err := x.result(t.Result); err != nil {
+		return ReplayedCommand{}, err
+	}
+	if x.Error == nil && c.Kind != command.Call.String() && c.Kind != command.Exec.String() {
+		x = Explanation{Steps: t.Steps} // the results are not those of its Lua code
+	}
+	x.line("charged", "%d instructions, %d bytes", t.Steps, t.Bytes)
+	lines := x.TraceLines(t.Trace, o)
+	switch {
+	case !t.Ran && c.Serial > 0:
+		lines = append(lines, "this was the retry of an earlier index, or its session or user was refused")
+	case x.Error != nil && t.Trace.Steps > 0:
+		lines = append(lines, "the failed call's writes were rolled back")
+	}
+	return ReplayedCommand{Ran: t.Ran, Results: x.Results, Error: x.Error, Steps: t.Steps, Bytes: t.Bytes, Trace: t.Trace, Lines: lines}, nil
 }

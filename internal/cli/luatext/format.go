@@ -1,22 +1,23 @@
-package shell
+package luatext
 
 import (
 	"context"
+	"fmt"
 	"math"
 	"slices"
 	"strings"
 
 	lua "github.com/yuin/gopher-lua"
 
-	"github.com/syncsh/syncsh/internal/cli/shell/luatable"
+	"github.com/syncsh/syncsh/internal/cli/luatable"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/lualib"
 )
 
-// keySuffix formats k as a path element, such as .name or [5].
-func keySuffix(k lua.LValue) string {
-	text := keyText(k)
+// KeySuffix formats k as a path element, such as .name or [5].
+func KeySuffix(k lua.LValue) string {
+	text := KeyText(k)
 	if text[0] != '[' {
 		return "." + text
 	}
@@ -26,16 +27,16 @@ func keySuffix(k lua.LValue) string {
 // Format returns v in Lua notation on one line, with table keys in canonical order. A table that
 // is too large for that is abridged.
 func Format(v lua.LValue) string {
-	text, err := formatWhole(context.Background(), v)
+	text, err := FormatWhole(context.Background(), v)
 	if err != nil {
-		return Abridge(v, prettyTextMax)
+		return Abridge(v, PrettyTextMax)
 	}
 	return text
 }
 
-// formatWhole is like Format, but fails if v is too large or ctx is done.
-func formatWhole(ctx context.Context, v lua.LValue) (string, error) {
-	f := formatter{bytesMax: math.MaxInt, guard: textGuard(ctx, v)}
+// FormatWhole is like Format, but fails if v is too large or ctx is done.
+func FormatWhole(ctx context.Context, v lua.LValue) (string, error) {
+	f := formatter{bytesMax: math.MaxInt, guard: TextGuard(ctx, v)}
 	f.value(v, nil)
 	return f.String(), f.err
 }
@@ -60,7 +61,7 @@ func formatWithin(v lua.LValue, bytesMax int, outer []*lua.LTable) (text string,
 type formatter struct {
 	strings.Builder
 	bytesMax int
-	guard    *sizeGuard
+	guard    *SizeGuard
 	cycles   int // the number of times that {...} was written
 	err      error
 }
@@ -85,7 +86,7 @@ func (f *formatter) value(v lua.LValue, outer []*lua.LTable) {
 	case *lua.LTable:
 		f.table(v, outer)
 	case *lua.LUserData:
-		f.WriteString(userdataText(v))
+		f.WriteString(UserdataText(v))
 	case *lua.LFunction:
 		f.WriteString("function")
 	default:
@@ -100,7 +101,7 @@ func (f *formatter) table(t *lua.LTable, outer []*lua.LTable) {
 		return
 	}
 	outer = append(outer, t)
-	n, keys := tableKeys(t)
+	n, keys := TableKeys(t)
 	sep := "{"
 	for i := 1; i <= n && !f.full(); i++ {
 		f.WriteString(sep)
@@ -123,7 +124,7 @@ func (f *formatter) table(t *lua.LTable, outer []*lua.LTable) {
 func (f *formatter) key(k lua.LValue, outer []*lua.LTable) {
 	t, isTable := k.(*lua.LTable)
 	if !isTable {
-		f.WriteString(keyText(k))
+		f.WriteString(KeyText(k))
 		return
 	}
 	f.WriteString("[")
@@ -131,43 +132,56 @@ func (f *formatter) key(k lua.LValue, outer []*lua.LTable) {
 	f.WriteString("]")
 }
 
+// UserdataText describes a userdata, such as an object or a timer.
+func UserdataText(u *lua.LUserData) string {
+	switch v := u.Value.(type) {
+	case *command.Error: // the error of a call, among results
+		return ErrorText(v, false)
+	case fmt.Stringer:
+		return v.String()
+	}
+	return "userdata"
+}
+
 // recursive reports whether t is its own ancestor or is nested too deeply to print.
 func recursive(t *lua.LTable, outer []*lua.LTable) bool {
 	return slices.Contains(outer, t) || len(outer) >= depthMax
 }
 
-// keyText formats k as in a table constructor.
-func keyText(k lua.LValue) string {
+// KeyText formats k as in a table constructor.
+func KeyText(k lua.LValue) string {
 	if s, ok := k.(lua.LString); ok && lualib.IsName(string(s)) {
 		return string(s)
 	}
 	if k.Type() == lua.LTTable {
-		return "[" + Abridge(k, prettyTextMax) + "]"
+		return "[" + Abridge(k, PrettyTextMax) + "]"
 	}
 	return "[" + Format(k) + "]"
 }
 
-// formatResults formats results one per line. A single string is normally left unquoted,
+// FormatResults formats results one per line. A single string is normally left unquoted,
 // for use by programs. If the output is for a person, the string is quoted, so that "5" can
 // be distinguished from 5.
-func formatResults(ctx context.Context, values []lua.LValue, person bool) ([]string, error) {
+func FormatResults(ctx context.Context, values []lua.LValue, person bool) ([]string, error) {
 	if text, ok := values[0].(lua.LString); ok && len(values) == 1 && !person {
 		return []string{string(text)}, nil
 	}
-	return formatEach(ctx, values)
+	return FormatEach(ctx, values)
 }
 
-func formatEach(ctx context.Context, values []lua.LValue) ([]string, error) {
+// FormatEach is FormatWhole for several values.
+func FormatEach(ctx context.Context, values []lua.LValue) ([]string, error) {
 	texts := make([]string, len(values))
 	for i, v := range values {
 		var err error
-		if texts[i], err = formatWhole(ctx, v); err != nil {
+		if texts[i], err = FormatWhole(ctx, v); err != nil {
 			return nil, err
 		}
 	}
 	return texts, nil
 }
 
+// formatList formats values with commas between them.
 func formatList(values []lua.LValue) string {
 	texts := make([]string, len(values))
 	for i, v := range values {
@@ -178,7 +192,7 @@ func formatList(values []lua.LValue) string {
 
 // StateText formats the object state in r as one line, truncated to bytesMax bytes.
 func StateText(r command.Result, bytesMax int) string {
-	list, err := decodeValues(r.Values)
+	list, err := DecodeValues(r.Values)
 	if err != nil || len(list) != 1 {
 		return ""
 	}
@@ -201,4 +215,12 @@ func ValueText(encoded []byte, bytesMax int) (text string, whole bool) {
 		text = clipText(text, bytesMax) + "..."
 	}
 	return text, whole
+}
+
+// PathText formats keys as a path, such as .rows[5].
+func PathText(keys []lua.LValue) (text string) {
+	for _, k := range keys {
+		text += KeySuffix(k)
+	}
+	return text
 }

@@ -1,4 +1,4 @@
-package shell
+package luatext
 
 import (
 	"fmt"
@@ -7,21 +7,22 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// callTimes accumulates the timings of the calls made by one input.
-type callTimes struct {
+// CallTimes accumulates the timings of the calls made by one input.
+type CallTimes struct {
 	calls int
 	sum   command.Times
 }
 
-func (c *callTimes) add(t *command.Times) {
+// Add counts the timings of a call, if it has any.
+func (c *CallTimes) Add(t *command.Times) {
 	if t != nil {
 		c.calls++
 		c.sum.Add(*t)
 	}
 }
 
-// text formats the timings for the .time command. took is the input's total duration.
-func (c *callTimes) text(took time.Duration) string {
+// Text formats the timings for the .time command. took is the input's total duration.
+func (c *CallTimes) Text(took time.Duration) string {
 	text := took.Round(time.Microsecond).String()
 	if c.calls == 0 {
 		return "(" + text + ")"

@@ -1,6 +1,4 @@
-package shell
-
-// This file converts between text and the values of requests, for a caller without a Session.
+package luatext
 
 import (
 	"errors"
@@ -9,14 +7,13 @@ import (
 	"github.com/yuin/gopher-lua/ast"
 
 	"github.com/syncsh/syncsh/internal/command"
-	"github.com/syncsh/syncsh/internal/lua/luacode"
 )
 
 var errNoLiteral = errors.New(`expected a Lua value, such as "text", 5, true or {a = 1}`)
 
 // ParseValue encodes a Lua constant. It runs no code.
 func ParseValue(text string) (encoded []byte, err error) {
-	ret := parseExpression(text)
+	ret := ParseExpression(text)
 	if ret == nil {
 		return nil, errNoLiteral
 	}
@@ -29,20 +26,18 @@ func EncodeArg(text string) (encoded []byte, err error) {
 	if err != nil {
 		return nil, err
 	}
-	return encoder{}.value(nil, v, "the value", 0)
+	return Encoder{}.Value(nil, v, "the value", 0)
 }
 
 func encodeLiteral(e ast.Expr) ([]byte, error) {
-	v, ok := literal(e, 0)
+	v, ok := Literal(e, 0)
 	if !ok {
 		return nil, errNoLiteral
 	}
-	// The compiler rejects integers that would lose precision.
-	_, err := luacode.Compile([]ast.Stmt{&ast.ReturnStmt{Exprs: []ast.Expr{e}}}, nil, "value", &dialect)
-	if invalid, ok := errors.AsType[*luacode.Error](err); ok {
-		return nil, errors.New(invalid.Text)
+	if err := checkPrecision(e); err != nil {
+		return nil, err
 	}
-	return encoder{}.value(nil, v, "the value", 0)
+	return Encoder{}.Value(nil, v, "the value", 0)
 }
 
 // previewFieldsMax limits Preview.Fields.
@@ -57,7 +52,7 @@ type Preview struct {
 
 // DryRunPreview decodes the response to a dry run.
 func DryRunPreview(r command.Result) (Preview, error) {
-	x, err := explained(r)
+	x, err := DecodeExplanation(r)
 	if err != nil {
 		return Preview{}, err
 	}
@@ -69,5 +64,5 @@ func DryRunPreview(r command.Result) (Preview, error) {
 	if len(fields) > 0 {
 		x.sections = slices.DeleteFunc(x.sections, func(s section) bool { return s.label == changesLabel })
 	}
-	return Preview{Text: x.text(), Fields: fields, Remaining: x.differences() - len(fields)}, nil
+	return Preview{Text: x.Text(), Fields: fields, Remaining: x.differences() - len(fields)}, nil
 }

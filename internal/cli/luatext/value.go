@@ -1,18 +1,16 @@
-package shell
+package luatext
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"math"
 	"slices"
 	"strconv"
-	"strings"
 
 	lua "github.com/yuin/gopher-lua"
 
 	"github.com/syncsh/syncsh/client"
-	"github.com/syncsh/syncsh/internal/cli/shell/luatable"
+	"github.com/syncsh/syncsh/internal/cli/luatable"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/lua/lualib"
 	"github.com/syncsh/syncsh/internal/lua/luastd"
@@ -22,27 +20,28 @@ import (
 // state machine's limit.
 const depthMax = 100
 
-// notData is the error for a value that cannot be sent to the cluster, such as a function
+// NotDataError is the error for a value that cannot be sent to the cluster, such as a function
 // or a cyclic table. It identifies the offending part of the value.
-type notData struct {
-	path, what string
+type NotDataError struct {
+	Path, What string
 	value      lua.LValue
 }
 
-func (e *notData) Error() string {
-	return fmt.Sprintf("%s: %s can't be replicated", e.path, e.what)
+func (e *NotDataError) Error() string {
+	return fmt.Sprintf("%s: %s can't be replicated", e.Path, e.What)
 }
 
-type encoder struct {
-	anyTable bool // also accept tables with a metatable, which the cluster does not
-	guard    *sizeGuard
+// An Encoder converts Lua values to msgpack.
+type Encoder struct {
+	AnyTable bool // also accept tables with a metatable, which the cluster does not
+	Guard    *SizeGuard
 }
 
-// value appends the encoding of v to b. A table with keys 1..n becomes an array, unless it
+// Value appends the encoding of v to b. A table with keys 1..n becomes an array, unless it
 // came as a map. Any other table becomes a map in canonical key order.
 // path identifies the value in errors.
-func (e encoder) value(b []byte, v lua.LValue, path string, depth int) ([]byte, error) {
-	if err := e.guard.check(len(b)); err != nil {
+func (e Encoder) Value(b []byte, v lua.LValue, path string, depth int) ([]byte, error) {
+	if err := e.Guard.check(len(b)); err != nil {
 		return b, err
 	}
 	switch v := v.(type) {
@@ -57,21 +56,21 @@ func (e encoder) value(b []byte, v lua.LValue, path string, depth int) ([]byte, 
 	case *lua.LTable:
 		return e.table(b, v, path, depth)
 	}
-	return b, &notData{path, luastd.WithArticle(typeName(v)), v}
+	return b, &NotDataError{path, luastd.WithArticle(TypeName(v)), v}
 }
 
-func (e encoder) table(b []byte, t *lua.LTable, path string, depth int) ([]byte, error) {
+func (e Encoder) table(b []byte, t *lua.LTable, path string, depth int) ([]byte, error) {
 	if depth >= depthMax {
 		const pathMax = 60
 		if len(path) > pathMax {
 			path = path[:pathMax] + "..."
 		}
-		return b, &notData{path, fmt.Sprintf("a table that is cyclic or nested more than %d levels deep", depthMax), t}
+		return b, &NotDataError{path, fmt.Sprintf("a table that is cyclic or nested more than %d levels deep", depthMax), t}
 	}
-	if !e.anyTable && t.Metatable != lua.LNil && t.Metatable != nil {
-		return b, &notData{path, "a table with a metatable", t}
+	if !e.AnyTable && t.Metatable != lua.LNil && t.Metatable != nil {
+		return b, &NotDataError{path, "a table with a metatable", t}
 	}
-	n, keys := tableKeys(t)
+	n, keys := TableKeys(t)
 	asArray := len(keys) == 0 && isArray(t, n)
 	if asArray {
 		b = codec.AppendArrayLen(b, n)
@@ -83,30 +82,31 @@ func (e encoder) table(b []byte, t *lua.LTable, path string, depth int) ([]byte,
 		if !asArray {
 			b = codec.AppendInt(b, int64(i))
 		}
-		b, err = e.value(b, luatable.Item(t, i), path+"["+strconv.Itoa(i)+"]", depth+1)
+		b, err = e.Value(b, luatable.Item(t, i), path+"["+strconv.Itoa(i)+"]", depth+1)
 	}
 	for _, k := range keys {
 		if err != nil {
 			break
 		}
-		if keyRank(k) == rankNoKey {
-			return b, &notData{path, "a key of type " + typeName(k), k}
+		if !luastd.Ordered(k) {
+			return b, &NotDataError{path, "a key of type " + TypeName(k), k}
 		}
-		at := path + keySuffix(k)
-		if b, err = e.value(b, k, at, depth); err != nil {
+		at := path + KeySuffix(k)
+		if b, err = e.Value(b, k, at, depth); err != nil {
 			break
 		}
-		b, err = e.value(b, luatable.Get(t, k), at, depth+1)
+		b, err = e.Value(b, luatable.Get(t, k), at, depth+1)
 	}
 	return b, err
 }
 
-func encodeArgs(ctx context.Context, args []lua.LValue) ([]byte, error) {
-	e := encoder{guard: argumentGuard(ctx, args)}
+// EncodeArgs encodes the arguments of a call.
+func EncodeArgs(ctx context.Context, args []lua.LValue) ([]byte, error) {
+	e := Encoder{Guard: argumentGuard(ctx, args)}
 	b := codec.AppendArrayLen(nil, len(args))
 	var err error
 	for i, a := range args {
-		if b, err = e.value(b, a, "argument "+strconv.Itoa(i+1), 0); err != nil {
+		if b, err = e.Value(b, a, "argument "+strconv.Itoa(i+1), 0); err != nil {
 			return b, err
 		}
 	}
@@ -114,10 +114,13 @@ func encodeArgs(ctx context.Context, args []lua.LValue) ([]byte, error) {
 }
 
 // GoValues converts Lua values to arguments for the Go client.
-func GoValues(values []lua.LValue) ([]any, error) { return goValues(context.Background(), values) }
+func GoValues(values []lua.LValue) ([]any, error) {
+	return GoValuesContext(context.Background(), values)
+}
 
-func goValues(ctx context.Context, values []lua.LValue) ([]any, error) {
-	b, err := encodeArgs(ctx, values)
+// GoValuesContext is like GoValues, but stops when ctx is done.
+func GoValuesContext(ctx context.Context, values []lua.LValue) ([]any, error) {
+	b, err := EncodeArgs(ctx, values)
 	if err != nil {
 		return nil, err
 	}
@@ -142,9 +145,9 @@ func decodeValue(d *codec.Decoder, depth int) (lua.LValue, error) {
 		if err != nil {
 			return lua.LNil, err
 		}
-		t := sizedTable(n, 0)
+		t := SizedTable(n, 0)
 		if n == 0 {
-			setForm(t, emptyList)
+			SetForm(t, EmptyList)
 		}
 		for i := 1; i <= n; i++ {
 			v, err := decodeValue(d, depth+1)
@@ -166,7 +169,7 @@ func decodeMap(d *codec.Decoder, depth int) (lua.LValue, error) {
 	if err != nil {
 		return lua.LNil, err
 	}
-	t := sizedTable(0, n)
+	t := SizedTable(0, n)
 	for range n {
 		k, err := decodeValue(d, depth+1)
 		if err != nil {
@@ -176,24 +179,24 @@ func decodeMap(d *codec.Decoder, depth int) (lua.LValue, error) {
 		if err != nil {
 			return lua.LNil, err
 		}
-		if err = setField(t, k, v); err != nil {
+		if err = SetField(t, k, v); err != nil {
 			return lua.LNil, err
 		}
 	}
 	if n > 0 && luatable.Len(t) == n {
-		setForm(t, numberedMap)
+		SetForm(t, numberedMap)
 	}
 	return t, nil
 }
 
-// sizedTable returns a table with the given array and hash capacities. By default,
+// SizedTable returns a table with the given array and hash capacities. By default,
 // gopher-lua reserves 32 slots in each part, ten times what a typical record needs.
-func sizedTable(items, fields int) *lua.LTable {
+func SizedTable(items, fields int) *lua.LTable {
 	return (*lua.LState)(nil).CreateTable(min(items, lua.MaxArrayIndex), fields)
 }
 
-// setField sets t[k] = v, or returns an error if k is nil or NaN.
-func setField(t *lua.LTable, k, v lua.LValue) error {
+// SetField sets t[k] = v, or returns an error if k is nil or NaN.
+func SetField(t *lua.LTable, k, v lua.LValue) error {
 	if f, ok := k.(lua.LNumber); ok && f != f {
 		return fmt.Errorf("invalid table key %s: %w", lualib.NumberLiteral(float64(f)), codec.ErrRange)
 	}
@@ -204,7 +207,8 @@ func setField(t *lua.LTable, k, v lua.LValue) error {
 	return nil
 }
 
-func decodeValues(b []byte) ([]lua.LValue, error) {
+// DecodeValues decodes a msgpack array.
+func DecodeValues(b []byte) ([]lua.LValue, error) {
 	d := codec.NewDecoder(b)
 	n, err := d.ArrayLen()
 	if err != nil {
@@ -221,9 +225,9 @@ func decodeValues(b []byte) ([]lua.LValue, error) {
 	return out, d.End()
 }
 
-// tableKeys returns the length n of t's sequence and its other keys in canonical order:
+// TableKeys returns the length n of t's sequence and its other keys in canonical order:
 // booleans, numbers ascending, strings bytewise, then keys that cannot be replicated.
-func tableKeys(t *lua.LTable) (n int, keys []lua.LValue) {
+func TableKeys(t *lua.LTable) (n int, keys []lua.LValue) {
 	for luatable.Item(t, n+1) != lua.LNil {
 		n++
 	}
@@ -233,38 +237,45 @@ func tableKeys(t *lua.LTable) (n int, keys []lua.LValue) {
 		}
 		keys = append(keys, k)
 	})
-	slices.SortStableFunc(keys, compareKeys)
+	slices.SortStableFunc(keys, luastd.CompareKeys)
 	return n, keys
 }
 
-// rankNoKey is the sort rank of keys that replicated tables do not allow.
-const rankNoKey = 3
+// An Object is the value of a userdata that stands for an object of the cluster.
+type Object interface{ ObjectName() string }
 
-func keyRank(k lua.LValue) int {
-	switch k.Type() {
-	case lua.LTBool:
-		return 0
-	case lua.LTNumber:
-		return 1
-	case lua.LTString:
-		return 2
+// objectOf returns the Object that v holds, or nil.
+func objectOf(v lua.LValue) (o Object) {
+	if u, ok := v.(*lua.LUserData); ok {
+		o, _ = u.Value.(Object)
 	}
-	return rankNoKey
+	return o
 }
 
-func compareKeys(a, b lua.LValue) int {
-	if byRank := cmp.Compare(keyRank(a), keyRank(b)); byRank != 0 {
-		return byRank
-	}
-	if n, ok := a.(lua.LNumber); ok {
-		return cmp.Compare(n, b.(lua.LNumber))
-	}
-	return strings.Compare(a.String(), b.String()) // false before true
-}
-
-func typeName(v lua.LValue) string {
-	if proxyIn(v) != nil {
+// TypeName returns type(v), or "object" for an Object.
+func TypeName(v lua.LValue) string {
+	if objectOf(v) != nil {
 		return "object"
 	}
 	return v.Type().String()
+}
+
+// EncodeKey encodes a table key. A key that is invalid in replicated tables is encoded as
+// nil, which matches nothing.
+func EncodeKey(k lua.LValue) []byte {
+	if !luastd.Ordered(k) {
+		k = lua.LNil
+	}
+	b, _ := Encoder{}.Value(nil, k, "", 0) // cannot fail for a scalar
+	return b
+}
+
+// Decode decodes one msgpack value.
+func Decode(b []byte) (lua.LValue, error) {
+	d := codec.NewDecoder(b)
+	v, err := decodeValue(&d, 0)
+	if err != nil {
+		return lua.LNil, fmt.Errorf("invalid response from the cluster: %w", err)
+	}
+	return v, nil
 }

@@ -1,0 +1,62 @@
+package shell
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	lua "github.com/yuin/gopher-lua"
+
+	"github.com/syncsh/syncsh/internal/api"
+	"github.com/syncsh/syncsh/internal/cli/luatext"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lua/signature"
+)
+
+// CallParsed calls a method and prints its results. args holds the command-line words as
+// parsed by ParseArg. A parameter declared as a string receives the original word instead, and
+// one declared as a number the result of ParseDecimal, if it has one.
+// The known argument describes the objects; if it is nil, the description is fetched.
+func (s *Session) CallParsed(ctx context.Context, known *command.Description, name, method string, args []lua.LValue, words []string) error {
+	return s.do(ctx, func(t *task) error {
+		if known != nil {
+			s.catalog.current.Store(&api.Catalog{CatalogResult: command.CatalogResult{Description: *known, Partial: true}})
+		} else if err := s.refresh(t.thread, name); err != nil {
+			return err
+		}
+		m, err := s.findMethod(name, method)
+		if err != nil {
+			return err
+		}
+		if len(args) > len(m.Params) && !slices.Contains(m.Params, "...") {
+			return &command.Error{Code: command.CodeBadArgument, Message: fmt.Sprintf("%s:%s(%s) can't take %d arguments; quote one that contains spaces",
+				name, method, strings.Join(m.Params, ", "), len(args))}
+		}
+		about, err := s.about(t.thread, name)
+		if err != nil {
+			return err
+		}
+		signatures := signature.Read(about)
+		declared, types := signatures.Of(name, m), signatures.Types
+		for i, word := range words {
+			param := declared.Param(i)
+			omitted := args[i] == lua.LNil && param.Optional
+			if args[i].Type() != lua.LTString && !omitted && types.Only(param.Type, signature.String) {
+				args[i] = lua.LString(word)
+			}
+			if n, ok := luatext.ParseDecimal(word); ok && types.Only(param.Type, signature.Number) {
+				args[i] = n
+			}
+		}
+		p := s.proxyOf(name)
+		results, err := Call(t.thread, s.method(t.thread, proxyIn(p), method), append([]lua.LValue{p}, args...)...)
+		if err != nil {
+			return err
+		}
+		if s.JSON.Load() && len(results) == 0 {
+			s.writeLine("null")
+		}
+		return s.printResults(results)
+	})
+}
