@@ -1,9 +1,9 @@
 -- Defines the methods that queue and pqueue have in common. Those that mention a class, such as queue.Job,
 -- are in the two scripts, because generated clients have each queue's own classes.
----@param Queue table
+---@param Object table
 ---@param jobs table from lib.jobs
-return function(Queue, jobs)
-  function Queue:init()
+return function(Object, jobs)
+  function Object:init()
     self.options = jobs.default_options()
     self.ready = {}                            -- place -> job that waits, the next one first
     self.ready_count = 0
@@ -15,7 +15,7 @@ return function(Queue, jobs)
     self.last_receipt = 1
   end
 
-  function Queue:migrate()
+  function Object:migrate()
     jobs.lift_defaults(self)
   end
 
@@ -23,7 +23,7 @@ return function(Queue, jobs)
   --- drops no job; surplus dead letters are dropped ten at a time, with each new one.
   ---@param options {capacity?: integer, tries?: integer, dead?: integer, backoff?: number, backoff_max?: number}
   ---@return {capacity: integer, tries: integer, dead: integer, backoff?: number, backoff_max?: number} options
-  function Queue.replicated:configure(options)
+  function Object.replicated:configure(options)
     return (jobs.configure(self, options))
   end
 
@@ -33,7 +33,7 @@ return function(Queue, jobs)
   ---@param place integer|string
   ---@param id integer
   ---@return boolean removed
-  function Queue.replicated:remove(state, place, id)
+  function Object.replicated:remove(state, place, id)
     return (jobs.remove(self, state, place, id))
   end
 
@@ -42,7 +42,7 @@ return function(Queue, jobs)
   ---@param limit? integer
   ---@return integer removed
   ---@return integer left
-  function Queue.replicated:purge(state, limit)
+  function Object.replicated:purge(state, limit)
     local removed, left = jobs.purge(self, state, limit)
     return removed, left
   end
@@ -51,47 +51,47 @@ return function(Queue, jobs)
   --- ready, and running ones finish. Returns false if the queue was paused already. Once a worker has
   --- used the queue, this works at a full quota too.
   ---@return boolean changed
-  function Queue.replicated:pause()
+  function Object.replicated:pause()
     return (jobs.pause(self))
   end
 
   --- Ends a pause, and wakes the workers. Returns false if the queue was not paused.
   ---@return boolean changed
-  function Queue.replicated:resume()
+  function Object.replicated:resume()
     return (jobs.resume(self))
   end
 
   --- Makes the next delayed jobs and retries ready, if they are due. Called by a timer.
   ---@return nil
-  function Queue.replicated:promote()
+  function Object.replicated:promote()
     jobs.promote(self)
   end
 
   --- Removes the next job and returns its value; `default` if none is ready.
   ---@param default? any
   ---@return any value
-  function Queue.replicated:get(default)
+  function Object.replicated:get(default)
     return (jobs.get(self, default))
   end
 
   --- Ends the wait that `reserve_or_wait` began.
   ---@param key string
   ---@return nil
-  function Queue.replicated:stop_waiting(key)
+  function Object.replicated:stop_waiting(key)
     jobs.stop_waiting(self, key)
   end
 
   --- Gives back a job that was not started, without using a try.
   ---@param receipt integer
   ---@return boolean valid
-  function Queue.replicated:release(receipt)
+  function Object.replicated:release(receipt)
     return (jobs.release(self, receipt))
   end
 
   --- Acknowledges and removes a job.
   ---@param receipt integer
   ---@return boolean valid
-  function Queue.replicated:ack(receipt)
+  function Object.replicated:ack(receipt)
     return (jobs.ack(self, receipt))
   end
 
@@ -100,7 +100,7 @@ return function(Queue, jobs)
   ---@param receipt integer
   ---@param delay? number
   ---@return boolean valid
-  function Queue.replicated:fail(receipt, delay)
+  function Object.replicated:fail(receipt, delay)
     return (jobs.fail(self, receipt, delay))
   end
 
@@ -109,14 +109,14 @@ return function(Queue, jobs)
   ---@param receipt integer
   ---@param text string
   ---@return boolean valid
-  function Queue.replicated:explain(receipt, text)
+  function Object.replicated:explain(receipt, text)
     return (jobs.explain(self, receipt, text))
   end
 
   --- Makes a job a dead letter at once.
   ---@param receipt integer
   ---@return boolean valid
-  function Queue.replicated:give_up(receipt)
+  function Object.replicated:give_up(receipt)
     return (jobs.give_up(self, receipt))
   end
 
@@ -124,7 +124,7 @@ return function(Queue, jobs)
   ---@param receipt integer
   ---@param delay number
   ---@return boolean valid
-  function Queue.replicated:snooze(receipt, delay)
+  function Object.replicated:snooze(receipt, delay)
     return (jobs.snooze(self, receipt, delay))
   end
 
@@ -132,14 +132,14 @@ return function(Queue, jobs)
   ---@param receipt integer
   ---@param seconds? number
   ---@return boolean valid
-  function Queue.replicated:extend(receipt, seconds)
+  function Object.replicated:extend(receipt, seconds)
     return (jobs.extend(self, receipt, seconds))
   end
 
   --- Takes back a job whose reservation has expired, or wakes more workers. Called by a timer.
   ---@param receipt integer
   ---@return nil
-  function Queue.replicated:expire(receipt)
+  function Object.replicated:expire(receipt)
     jobs.expire(self, receipt)
   end
 
@@ -147,7 +147,7 @@ return function(Queue, jobs)
   --- such letter, another job has its key, or the queue is full.
   ---@param id integer
   ---@return integer? id
-  function Queue.replicated:revive(id)
+  function Object.replicated:revive(id)
     return (jobs.revive(self, id))
   end
 
@@ -158,7 +158,7 @@ return function(Queue, jobs)
   ---@return integer revived
   ---@return integer left
   ---@return integer? last_id
-  function Queue.replicated:revive_all(limit, after_id)
+  function Object.replicated:revive_all(limit, after_id)
     local revived, left, last_id = jobs.revive_all(self, limit, after_id)
     return revived, left, last_id
   end
@@ -166,13 +166,13 @@ return function(Queue, jobs)
   --- Discards a dead letter. Returns whether it existed.
   ---@param id integer
   ---@return boolean forgotten
-  function Queue.replicated:forget(id)
+  function Object.replicated:forget(id)
     return (jobs.forget(self, id))
   end
 
   --- Returns the number of delayed jobs, which `qsize` and `empty` leave out.
   ---@return integer count
-  function Queue.query:delayed()
+  function Object.query:delayed()
     return self.later_count or 0
   end
 
@@ -180,38 +180,38 @@ return function(Queue, jobs)
   ---@return integer ready
   ---@return integer reserved
   ---@return integer dead
-  function Queue.query:qsize()
+  function Object.query:qsize()
     return self.ready_count, jobs.reserved_count(self), self.dead_count
   end
 
   --- Returns how many dead letters were dropped because of a configured limit `dead`.
   ---@return integer count
-  function Queue.query:dropped()
+  function Object.query:dropped()
     return self.dropped_count or 0
   end
 
   --- Returns whether the queue is paused.
   ---@return boolean
-  function Queue.query:is_paused()
+  function Object.query:is_paused()
     return self.halted == true
   end
 
   --- Returns whether a worker is listed as waiting, and no job is ready or the queue is paused.
   ---@param key string
   ---@return boolean
-  function Queue.query:is_waiting(key)
+  function Object.query:is_waiting(key)
     return (jobs.is_waiting(self, key))
   end
 
   --- Returns whether no job is ready.
   ---@return boolean
-  function Queue.query:empty()
+  function Object.query:empty()
     return self.ready_count == 0
   end
 
   --- Returns whether the queue has reached its `capacity`.
   ---@return boolean
-  function Queue.query:full()
+  function Object.query:full()
     return self.count >= self.options.capacity
   end
 end
