@@ -13,7 +13,7 @@ as_site call desk clear || true
 
 # A step gives up its migration.
 ./syncsh deploy "$here/machine4/v1/quitter.lua"
-./syncsh deploy "$here/machine4/v2/quitter.lua"
+./syncsh deploy "$here/machine4/v2/quitter.lua" || ./syncsh drop quitter # from machine version 15 on, that halts it
 
 # Unchanged scripts are deployed again, alone and beside an edited one, which is then rolled back twice.
 ./syncsh deploy "$here"/machine4/{desk,units}.lua "$here/probe.lua"
