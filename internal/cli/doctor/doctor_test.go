@@ -449,3 +449,31 @@ func TestAdviceWithoutCluster(t *testing.T) {
 		}
 	}
 }
+
+// A failed timer degrades the cluster, but must not hide the checks that need a query.
+func TestFailedTimerHidesNoCheck(t *testing.T) {
+	nodes := testcluster.Start(t, 1, nil)
+	nodes.AwaitHealthy()
+	c := nodes.Dial(client.Config{})
+	if _, err := c.AddUser(t.Context(), "anna", "read"); err != nil {
+		t.Fatal(err)
+	}
+	const source = `local T = object "t"
+function T:init() after(0, "fail") end
+function T.replicated:fail() error("not yet") end`
+	if _, _, err := c.Deploy(t.Context(), []client.Script{{Name: "t.lua", Source: source}}); err != nil {
+		t.Fatal(err)
+	}
+	s := nodes.AwaitStatus("an alarm", func(s *client.Status) bool { return len(s.Nodes[0].Alarms) > 0 })
+	if checks := unenforcedUsers(t.Context(), c, s, &client.NodeStatus{}); len(checks) != 1 || checks[0].Status != Warn {
+		t.Errorf("got %+v, want a warning of users without a key", checks)
+	}
+	c.Close() // the rules are current, so only a failed query shows that they are checked
+	if checks := scriptRules(t.Context(), c, s); len(checks) != 1 {
+		t.Errorf("got %+v, want a check of the rules", checks)
+	}
+	s.Nodes[0].Alarms = append(s.Nodes[0].Alarms, client.Alarm{Name: wire.AlarmDiskFull})
+	if answersQueries(s) {
+		t.Error("doctor would query a node whose disk is full")
+	}
+}

@@ -15,7 +15,7 @@ import (
 
 // scriptRules checks the rules that the deployed scripts follow, once a deploy could renew them.
 func scriptRules(ctx context.Context, c *client.Client, s *client.Status) []Check {
-	if s.Machine < luafsm.MachineVersion || s.Health != client.Healthy { // the query could time out, and doctor fails anyway
+	if s.Machine < luafsm.MachineVersion || !answersQueries(s) {
 		return nil
 	}
 	query := func(q []byte) (command.Result, error) { return c.Exec(ctx, wire.OpQuery, client.Linearizable, q) }
