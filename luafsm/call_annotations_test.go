@@ -466,7 +466,7 @@ func TestRollbackKeepsAnnotationRules(t *testing.T) {
 		r.apply(command.AppendUpgrade(nil, MachineVersion))
 		for round := range 2 { // the second finds the record that the current version wrote
 			when := fmt.Sprintf("%q, deployed under %d and replaced under %d, round %d", c.source, c.deployed, c.replaced, round)
-			r.mustDeploy("s.lua", c.source)
+			r.rollBack(command.Script{Name: "s.lua", Source: c.source})
 			r.expect(when, show(r.call("s", "put", pairsOf())), c.want)
 			r.m = restored(t, r.m)
 			r.expect(when+", restarted", show(r.call("s", "put", pairsOf())), c.want)

@@ -97,7 +97,7 @@ function Bank.replicated:spend(n) if not pcall(self.pay, self, n) then `
 
 	r.mustDeploy("bank.lua", plain)
 	expectUnchanged("after a deploy")
-	r.mustDeploy("bank.lua", reverting)
+	r.rollBack(command.Script{Name: "bank.lua", Source: reverting})
 	expectUnchanged("after a rollback")
 	r.mustDeploy("bank.lua", reverting)
 	r.expect("after the same source was deployed again", show(r.call("bank", "spend", 60)), "160")

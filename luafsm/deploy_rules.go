@@ -9,13 +9,13 @@ import (
 )
 
 // assignRules decides which machine version's rules the scripts of a deploy follow in next. They get the current
-// ones, even if their source is unchanged, except that a rollback restores the rules along with the sources.
+// ones, even if their source is unchanged or the previous one. Only a deploy that asks to roll back restores the rules too.
 // Unchanged startup files are no part of a deploy, so they keep theirs.
-func (m *Machine) assignRules(next *code, scripts []command.Script) {
+func (m *Machine) assignRules(next *code, scripts []command.Script, rollsBack bool) {
 	if m.limits.has(quirkRollbackIsNewSource) {
 		return
 	}
-	rollback := m.isRollback(scripts)
+	rollback := rollsBack && m.isRollback(scripts)
 	for _, s := range scripts {
 		record := m.lastDeployReplaced(s)
 		if !m.limits.has(quirkNoRenewal) {

@@ -34,6 +34,11 @@ func upgradedTally(t *testing.T) *rig {
 	return r
 }
 
+func (r *rig) rollBack(scripts ...command.Script) {
+	r.t.Helper()
+	r.mustApply(command.AppendRollback(nil, nil, scripts))
+}
+
 // expectStrictTally checks whether the tally enforces its annotations and reports that, also after a restart.
 func (r *rig) expectStrictTally(when string, want bool) {
 	r.t.Helper()
@@ -82,23 +87,33 @@ func TestRollbackRestoresRules(t *testing.T) {
 		r := upgradedTally(t)
 		r.deployScripts(next...)
 		r.expectStrictTally("with another "+name, true)
-		r.expectPart("the rollback's dry run", r.dryReport(old...), "deploy it once more to renew them [strict-lost]")
-		r.deployScripts(old...)
+		report, _ := reportOf(r.m.DryRun(command.AppendRollback(nil, nil, old), r.clock, nil))
+		r.expectPart("the rollback's dry run", strings.Join(report, "\n"), "deploy it once more to renew them [strict-lost]")
+		r.rollBack(old...)
 		r.expectStrictTally("after rolling back the "+name, false)
-		r.deployScripts(next...)
+		r.rollBack(next...)
 		r.expectStrictTally("after undoing that", true)
-		r.deployScripts(old...)
+		r.rollBack(old...)
 		r.deployScripts(old...)
 		r.expectStrictTally("after following the advice", true)
 	}
 }
 
-// A deploy that edits any script is no rollback, even if another returns to its previous source.
-func TestMixedDeployRenewsRules(t *testing.T) {
-	r := upgradedTally(t)
-	r.deployScripts(edited(tallyScript))
-	r.deployScripts(tallyScript, edited(tallyModule))
-	r.expectStrictTally("afterwards", true)
+// A deploy that does not ask to roll back keeps the current rules, as when a commit is reverted.
+func TestDeployOfThePreviousSourceRenewsRules(t *testing.T) {
+	old := []command.Script{tallyScript, tallyModule}
+	for name, cmd := range map[string][]byte{
+		"a deploy":             command.AppendDeploy(nil, 0, 0, old),
+		"a conditional deploy": command.AppendReplace(nil, []command.Script{edited(tallyScript)}, old),
+	} {
+		r := upgradedTally(t)
+		r.deployScripts(edited(tallyScript))
+		if report := r.dryReport(old...); strings.Contains(report, "[strict-lost]") {
+			t.Errorf("got the report %q, want no risk", report)
+		}
+		r.mustApply(cmd)
+		r.expectStrictTally("after "+name, true)
+	}
 }
 
 // Until the upgrade has finished, a script that relies on the default has a risk.

@@ -23,14 +23,14 @@ func (c *code) rulesOf(scripts []command.Script) Rules {
 	return rules
 }
 
-// RulesOfDeploy returns those that a deploy of the scripts would give them.
+// RulesOfDeploy returns those that an ordinary deploy of the scripts would give them.
 func (m *Machine) RulesOfDeploy(scripts []command.Script) Rules {
 	next := &code{since: map[string]int{}, undated: map[string]bool{}}
 	maps.Copy(next.since, m.code.since)
 	for _, s := range m.code.changed(scripts) {
 		next.since[s.Name] = m.limits.version
 	}
-	m.assignRules(next, scripts)
+	m.assignRules(next, scripts, false)
 	return next.rulesOf(scripts)
 }
 

@@ -3,6 +3,7 @@ package command
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"slices"
 	"strings"
 
 	"github.com/syncsh/syncsh/internal/codec"
@@ -19,6 +20,17 @@ func (s Script) Hash() string {
 // that the script must not be deployed.
 func AppendReplace(b []byte, read, scripts []Script) []byte {
 	return AppendHashes(appendScripts(appendHead(b, lengths[Replace], Head{Kind: Replace}), scripts), read)
+}
+
+// AppendRollback appends a Replace that also restores the rules of the previous sources. It says so by
+// expecting no script with the empty name, a condition that holds in every machine version.
+func AppendRollback(b []byte, read, scripts []Script) []byte {
+	return AppendReplace(b, slices.Concat(read, []Script{{}}), scripts)
+}
+
+// RollsBack reports whether c is from AppendRollback or AppendSuspend.
+func (c *Command) RollsBack() bool {
+	return c.Kind == Suspend || slices.ContainsFunc(c.Expected, func(s Script) bool { return s.Name == "" })
 }
 
 // AppendHashes appends the name and the hash of each script.

@@ -69,3 +69,30 @@ func TestChangedPcall(t *testing.T) {
 		}
 	}
 }
+
+// An ordinary deploy gives savepoints to a source from before the upgrade, so it has the risk too. A rollback does not.
+func TestChangedPcallInThePreviousSource(t *testing.T) {
+	const bank = "== bank.lua\nlocal B = object 'bank'\n"
+	old := scriptsOf(bank + "function B.replicated:try() pcall(error) end")
+	m := luafsm.New(luafsm.Options{})
+	for _, cmd := range [][]byte{
+		command.AppendUpgrade(nil, 14),
+		command.AppendDeploy(nil, 0, 0, old),
+		command.AppendUpgrade(nil, luafsm.MachineVersion),
+		command.AppendDeploy(nil, 0, 0, scriptsOf(bank)),
+	} {
+		if r := apply(m, cmd); r.Code != command.CodeOK {
+			t.Fatal(r.Message)
+		}
+	}
+	report := func(cmd []byte) string {
+		trial := m.Try(cmd, 0, false)
+		return strings.Join(Report(&trial, old, nil), "\n")
+	}
+	if got := report(command.AppendDeploy(nil, 0, 0, old)); !strings.Contains(got, "[changed-pcall]") {
+		t.Errorf("a deploy has the report %q, want the risk changed-pcall", got)
+	}
+	if got := report(command.AppendRollback(nil, nil, old)); got != "" {
+		t.Errorf("a rollback has the report %q, want none", got)
+	}
+}

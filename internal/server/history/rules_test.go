@@ -55,7 +55,7 @@ func TestRehearsalFollowsTheRulesOfTheDeploy(t *testing.T) {
 		{name: "an unchanged script beside an edited one", upgrade: true, rehearsed: []command.Script{till(1, ""), {Name: other.Name, Source: other.Source + " -- edited"}}, want: both},
 		{name: "a migration", upgrade: true, rehearsed: []command.Script{till(2, "")}, want: both},
 		{name: "a period before the upgrade", upgrade: true, endsBefore: true, rehearsed: []command.Script{till(1, "-- edited")}, want: both},
-		{name: "a rollback", upgrade: true, later: []command.Script{till(1, "-- edited")}, rehearsed: []command.Script{till(1, "")}},
+		{name: "the previous source", upgrade: true, later: []command.Script{till(1, "-- edited")}, rehearsed: []command.Script{till(1, "")}, want: both},
 		{name: "a cluster that has not been upgraded", rehearsed: []command.Script{till(1, "-- edited")}},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -55,12 +55,16 @@ func (l *writtenLog) add(cmd []byte) uint64 {
 
 func (l *writtenLog) upgrade() { l.add(command.AppendUpgrade(nil, luafsm.MachineVersion)) }
 
-// deployBank deploys a script that charges a fee, and declines payments above 50 after it has made them.
-func (l *writtenLog) deployBank(fee int, onFailure string) uint64 {
-	return l.add(command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "bank.lua", Source: fmt.Sprintf(`local Bank = object "bank"
+// bankScripts returns a script that charges a fee, and declines payments above 50 after it has made them.
+func bankScripts(fee int, onFailure string) []command.Script {
+	return []command.Script{{Name: "bank.lua", Source: fmt.Sprintf(`local Bank = object "bank"
 function Bank:init() self.cash = 1000 end
 local function pay(self, n) self.cash = self.cash - n - %d assert(n <= 50) end
-function Bank.replicated:spend(n) if not pcall(pay, self, n) then %s end end`, fee, onFailure)}}))
+function Bank.replicated:spend(n) if not pcall(pay, self, n) then %s end end`, fee, onFailure)}}
+}
+
+func (l *writtenLog) deployBank(fee int, onFailure string) uint64 {
+	return l.add(command.AppendDeploy(nil, 0, 0, bankScripts(fee, onFailure)))
 }
 
 // spend makes a payment of 10, and one that is declined.
@@ -105,7 +109,7 @@ func TestFixFollowsItsOwnRules(t *testing.T) {
 			l.upgrade()
 			bad = l.deployBank(5, "")
 			l.spend()
-			return bad, l.deployBank(1, revert)
+			return bad, l.add(command.AppendRollback(nil, nil, bankScripts(1, revert)))
 		},
 		"the mistake may have only renewed the rules": func(l *writtenLog) (bad, fix uint64) {
 			l.upgrade()

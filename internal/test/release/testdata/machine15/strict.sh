@@ -1,4 +1,4 @@
-# Sourced by features.sh: the strict default, partial classes, shared methods, and an init or migrate that gives up.
+# Sourced by features.sh: the strict default, partial classes, shared methods, an init or migrate that gives up, and a rollback.
 
 cat >drafts.lua <<'END'
 ---@class Letter

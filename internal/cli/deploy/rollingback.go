@@ -14,24 +14,30 @@ import (
 // It is not the code of a diagnostic.
 const IgnoreSchema diag.Code = "schema"
 
-// Suspending is like Over, but scans no data. It suspends the checks of each script that would need a scan.
-type Suspending struct {
+// RollingBack is like Over, but restores the rules of the previous sources too.
+type RollingBack struct {
 	Over
-	DryRun bool
+	// Suspends makes it scan no data, and suspend the checks of each script that would need a scan.
+	Suspends bool
+	DryRun   bool
 }
 
 // Deploy implements Deployer.
-func (s Suspending) Deploy(ctx context.Context, scripts []command.Script) ([]string, uint64, error) {
+func (r RollingBack) Deploy(ctx context.Context, scripts []command.Script) ([]string, uint64, error) {
 	op := wire.OpDeploy
-	if s.DryRun {
+	if r.DryRun {
 		op = wire.OpCheck
 	}
-	result, err := s.Exec(ctx, op, client.Linearizable, command.AppendSuspend(nil, s.replaced(scripts), scripts))
+	encode := command.AppendRollback
+	if r.Suspends {
+		encode = command.AppendSuspend
+	}
+	result, err := r.Exec(ctx, op, client.Linearizable, encode(nil, r.replaced(scripts), scripts))
 	if err != nil {
 		return nil, 0, err
 	}
 	report, err := command.ReadReport(result)
-	return report, result.Index, err
+	return append([]string{}, report...), result.Index, err // never nil, so that JSON shows an empty list
 }
 
 // AdviseSuspending changes the advice in err, if that is a scan's refusal of a rollback.
