@@ -30,7 +30,7 @@ local function show(ok, ...)
   end
   return table.concat(s, ", ")
 end
-function X.kind:run()
+function X.kind:run(...)
   return show(pcall(function(...) return `+e+` end))
 end`, "\n")}
 }

@@ -37,7 +37,6 @@ func TestModules(t *testing.T) {
 		// The first UUID is the test vector in RFC 9562, appendix A.4.
 		`uuid.v5("6ba7b810-9dad-11d1-80b4-00c04fd430c8", "www.example.com")`: `"2ed6657d-e927-568b-95e1-2665a8aea6a2"`,
 		`uuid.v5("dns", "a")`: `error`,
-		`#uuid.v4(), uuid.v4():match("^%x+%-%x+%-(.)%x+%-[89ab]"), uuid.v7():sub(15, 15), uuid.v4() == uuid.v4()`: `36, "4", "7", false`,
 		// These timestamps are the examples in RFC 3339, section 5.8.
 		`time.format(time.parse("1985-04-12T23:20:50.52Z"))`:                                       `"1985-04-12T23:20:50.520Z"`,
 		`time.format(time.parse("1996-12-19T16:39:57-08:00"))`:                                     `"1996-12-20T00:39:57Z"`,
@@ -61,6 +60,11 @@ func TestModules(t *testing.T) {
 		if v := j.runInSyncsh(withModules(e), want); v.differs() {
 			t.Errorf("%s\n%v", e, v)
 		}
+	}
+	// Queries refuse random UUIDs.
+	const random = `#uuid.v4(), uuid.v4():match("^%x+%-%x+%-(.)%x+%-[89ab]"), uuid.v7():sub(15, 15), uuid.v4() == uuid.v4()`
+	if v := j.runInSyncsh(withModules(random), `36, "4", "7", false`); v.replicated != v.realLua || v.client != v.realLua || v.query != "error" {
+		t.Errorf("%s\n%v", random, v)
 	}
 }
 

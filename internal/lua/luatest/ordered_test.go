@@ -20,7 +20,7 @@ local function same(what, got, want)
     if got[i] ~= want[i] then error(what .. ": key " .. i .. " is " .. tostring(got[i]) .. ", want " .. tostring(want[i])) end
   end
 end
-function X.kind:run()
+function X.kind:run(...)
   local seed, visited = 1, 0
   local function draw(n) seed = seed * 16807 % 2147483647 return seed % n + 1 end
   local texts = {"", "a", "a\255", "a\255\255", "ab", "abcdefg", "abcdefh", "b", "\255", "\255\255"}

@@ -43,7 +43,7 @@ func TestPackages(t *testing.T) {
 				t.Skipf("skipped: no %s (Debian: apt-get install lua-%s)", p.file, strings.TrimSuffix(p.file, ".lua"))
 			}
 			program := Program{Lines: strings.Split("local lib = (function(...)\n"+string(source)+"\nend)(...)\n"+
-				"local X = object \"p\"\nfunction X:init() end\nfunction X.kind:run()\n"+p.usage+"\nend", "\n")}
+				"local X = object \"p\"\nfunction X:init() end\nfunction X.kind:run(...)\n"+p.usage+"\nend", "\n")}
 			want := j.runInRealLua(program)
 			if strings.HasPrefix(want, errorPrefix) {
 				t.Fatalf("real Lua: %s", want)

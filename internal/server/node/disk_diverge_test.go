@@ -62,6 +62,9 @@ func startWithCorrupters(t *testing.T, durability string) (nodes []*Node, corrup
 		s := newCorrupter()
 		corrupters = append(corrupters, s)
 		cfg.Durability, cfg.onWork = durability, s.onWork
+		if durability == "memory" {
+			cfg.Data = ""
+		}
 	})
 	// Release any node that a corrupter still blocks. Cleanups run in reverse order, so this
 	// happens before the nodes are killed.

@@ -177,7 +177,10 @@ func TestSingle(t *testing.T) {
 	ctx := context.Background()
 	for _, durability := range []string{"memory", "fsync", "async"} {
 		t.Run(durability, func(t *testing.T) {
-			cfg := Config{Name: "solo", Single: true, Durability: durability, Data: t.TempDir()}
+			cfg := Config{Name: "solo", Single: true, Durability: durability}
+			if durability != "memory" {
+				cfg.Data = t.TempDir()
+			}
 			n := startNode(t, cfg)
 			await(t, n)
 			cl := dial(t, n)
