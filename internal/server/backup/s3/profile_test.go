@@ -55,6 +55,7 @@ func TestProfileFiles(t *testing.T) {
 		keys    = "aws_access_key_id = id\naws_secret_access_key = secret\n"
 		envKeys = "AWS_ACCESS_KEY_ID=env AWS_SECRET_ACCESS_KEY=secret "
 		usual   = "127.0.0.1:1 id secret"
+		missed  = "endpoint_url is written where it has no effect"
 	)
 	for name, c := range map[string]struct{ config, credentials, variables, want string }{
 		"a dot does not inherit": {"[profile shop.prod]\n" + local, "[shop]\n" + keys, "AWS_PROFILE=shop.prod", `no AWS credentials in the environment or the profile "shop.prod"`},
@@ -76,6 +77,27 @@ func TestProfileFiles(t *testing.T) {
 		"byte order mark":   {"\ufeff[default]\n" + local, "", envKeys, "without a byte order mark"},
 		"UTF-16":            {"\xff\xfe[\x00", "", envKeys, "must be saved as UTF-8"},
 		"files not needed":  {"", "", envKeys + "AWS_PROFILE=shpo AWS_ENDPOINT_URL=http://127.0.0.1:2", "127.0.0.1:2 env secret"},
+
+		// So must an endpoint that the library passes over.
+		"inherited":               {"[DEFAULT]\n" + local + "[profile a]\n" + keys, "", "AWS_PROFILE=a", missed},
+		"inherited beside keys":   {"", "[DEFAULT]\n" + local + "[default]\n" + keys, "", missed},
+		"nested":                  {"[default]\n" + keys + "s3 =\n  " + local, "", "", missed},
+		"nested and general":      {"[default]\nendpoint_url = http://127.0.0.1:2\n" + keys + "s3 =\n  " + local, "", "", missed},
+		"quoted header":           {"[profile \"a\"]\n" + local, "[a]\n" + keys, "AWS_PROFILE=a", missed},
+		"text after the header":   {"[default] on site\n" + local, "", envKeys, missed},
+		"unclosed header":         {"[default\n" + local, "", envKeys, missed},
+		"both default headers":    {"[default]\n" + local + "[profile default]\n" + keys, "", "", missed},
+		"carriage returns":        {"[default]\r" + local, "", envKeys, missed},
+		"services beside keys":    {"[default]\nregion = x\n[services a]\ns3 =\n  " + local, "[default]\nservices = a\n" + keys, "", missed},
+		"services without a name": {"[default]\nservices = a\n" + keys + "[services a]\n" + local, "", "", missed},
+		"indented services":       {"[default]\nservices = a\n" + keys + "[services a]\n sts =\n  region = x\n s3 =\n  " + local, "", "", missed},
+
+		"as the error advises":     {"[profile default]\n" + local, "[default]\n" + keys, "", usual},
+		"services":                 {"[default]\nservices = a\nendpoint_url = http://127.0.0.1:2\n" + keys + "[services a]\ns3 =\n  " + local, "", "", usual},
+		"variable over inherited":  {"[DEFAULT]\nendpoint_url = http://127.0.0.1:2\n[default]\n" + keys, "", "AWS_ENDPOINT_URL=http://127.0.0.1:1", usual},
+		"another profile's":        {"[default]\n" + keys + "[profile a]\n" + local, "", "", "s3.amazonaws.com id secret"},
+		"another service's":        {"[default]\nservices = a\n" + keys + "[services a]\nsts =\n  " + local, "", "", "s3.amazonaws.com id secret"},
+		"an endpoint in a comment": {"[default]\n" + keys + "# " + local, "", "", "s3.amazonaws.com id secret"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			setAWSConfig(t, c.config, c.credentials, strings.Fields(c.variables)...)

@@ -35,7 +35,7 @@ func loadSettings(ctx context.Context) (s settings, err error) {
 	if s.env.Credentials.HasKeys() && (settings{env: s.env}).endpoint() != "" { // the files aren't needed
 		return s, nil
 	}
-	return s, err
+	return s, cmp.Or(err, s.checkEndpoint())
 }
 
 func (s settings) profileName() string {
