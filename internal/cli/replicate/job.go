@@ -117,6 +117,7 @@ func (j *Job) attempt(ctx context.Context, config *pgconn.Config) (err error) {
 	c, dialErr := j.Dial(ctx)
 	if dialErr == nil {
 		defer c.Close()
+		j.meet(c) // even as a standby, or while the target is down
 	}
 	// The target is needed even without a cluster, to record that error.
 	target, err := connect(ctx, config, tables)
@@ -129,6 +130,9 @@ func (j *Job) attempt(ctx context.Context, config *pgconn.Config) (err error) {
 	}
 	return j.runSession(ctx, c, target)
 }
+
+// meet records the first cluster that the job has reached, which is the only one that Replace covers.
+func (j *Job) meet(c *client.Client) { j.firstCluster = cmp.Or(j.firstCluster, c.ClusterID()) }
 
 // announce reports a failure that will be retried, unless it repeats the last one.
 func (j *Job) announce(err error) {

@@ -108,8 +108,8 @@ func (s *session) round() (scanned bool, err error) {
 // checkCluster refuses to overwrite the copy of another cluster. After a restore, that is the only record of
 // the lost calls.
 func (s *session) checkCluster() error {
+	s.meet(s.client) // its node may have had no cluster when it was dialed
 	cluster := s.client.ClusterID()
-	s.firstCluster = cmp.Or(s.firstCluster, cluster)
 	if s.Replace && !s.committed && cluster == s.firstCluster {
 		return nil
 	}

@@ -98,14 +98,19 @@ func (w *warehouse) awaitSame(sql string) {
 
 // shopScript returns a script from its version, the type of its orders, and the body of its migrate.
 func shopScript(version int, orders, migrate string) string {
+	stepwise := strings.Contains(migrate, "cursor")
+	parameters := "from"
+	if stepwise {
+		parameters = "from, cursor"
+	}
 	return fmt.Sprintf(`---@class Shop: syncsh.Object<Shop>
 ---@field orders %s
 local Shop = object("shop", {version = %d, schema = "Shop", stepwise = %t})
 function Shop:init() self.orders = {} end
-function Shop:migrate(from, cursor) %s end
+function Shop:migrate(%s) %s end
 function Shop.replicated:put(key, order) self.orders[key] = order end
 function Shop.replicated:double() for _, order in pairs(self.orders) do order.cents = 2 * order.cents end end
-`, orders, version, strings.Contains(migrate, "cursor"), migrate)
+`, orders, version, stepwise, parameters, migrate)
 }
 
 const plainOrders = "table<integer, {cents: integer}>"
@@ -239,7 +244,7 @@ func TestReplicateLosesNoValue(t *testing.T) {
 }
 
 // After a restore, the copy is the only record of the lost calls. It stays until --replace is given, and that flag
-// doesn't cover the cluster after the next.
+// doesn't cover the cluster after the next, even for a standby that has written nothing yet.
 func TestReplicateStaysWithItsCluster(t *testing.T) {
 	w := newWarehouse(t, 1).start(shopScript(1, plainOrders, ""))
 	node, backup := w.nodes[0], filepath.Join(w.dir, "old.snap")
@@ -253,11 +258,19 @@ func TestReplicateStaysWithItsCluster(t *testing.T) {
 	loseACall := func(args ...string) {
 		follower := w.follow(append(args, "shop.orders")...)
 		w.awaitRows("select count(*) from shop.orders", "1")
+		standby := w.follow(append(args, "shop.orders")...)
+		standby.AwaitLine(t, "standing by")
 		w.syncsh("eval", "shop:put(2, {cents = 2})")
 		w.awaitRows("select count(*) from shop.orders", "2")
 		restore()
+		follower.AwaitLine(t, "start the command with --replace")
 		w.awaitRows("select error like '%--replace%' from syncsh.replication", "t")
 		follower.Kill()
+		w.await("the standby's refusal", func() bool {
+			w.pg.expect("select count(*) from shop.orders", "2")
+			return strings.Contains(standby.Log(), "start the command with --replace")
+		})
+		standby.Kill()
 		w.awaitRows("select count(*) from pg_locks where locktype = 'advisory'", "0")
 		w.once(1, "start the command with --replace", "shop.orders")
 		w.pg.expect("select count(*) from shop.orders", "2")
