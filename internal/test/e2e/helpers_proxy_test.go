@@ -23,7 +23,10 @@ const (
 	delayResponses                  // hold responses back until the fault ends
 	dropResponses                   // discard responses, and close the connection when the fault ends
 	truncateResponses               // truncate some responses, large ones more often
+	delayWatches                    // add watchLatency to the connections that have a watch
 )
+
+const watchLatency = 400 * time.Millisecond
 
 // A proxy sits in front of a node and injects faults into the node's responses to clients. It
 // listens on the address that the node advertises, so clients can't bypass it. Traffic between
@@ -103,8 +106,9 @@ func (p *proxy) serve(front net.Conn) {
 		io.Copy(peerWriter{p, front}, back)
 		return
 	}
+	var watches atomic.Bool
 	go func() {
-		io.Copy(back, requests)
+		forwardRequests(back, requests, &watches)
 		back.Close()
 	}()
 	p.clientConns.Add(1)
@@ -116,6 +120,9 @@ func (p *proxy) serve(front net.Conn) {
 			return
 		}
 		time.Sleep(latency)
+		if p.has(delayWatches) && watches.Load() {
+			time.Sleep(watchLatency)
+		}
 		dropped := p.has(dropResponses)
 		for p.has(delayResponses) || (dropped && p.has(dropResponses)) {
 			time.Sleep(5 * time.Millisecond)
@@ -129,6 +136,20 @@ func (p *proxy) serve(front net.Conn) {
 		}
 		front.Write(b[:n])
 	}
+}
+
+// forwardRequests copies all that a client sends, in whichever protocol. It sets watches if that includes a watch.
+func forwardRequests(to io.Writer, from io.Reader, watches *atomic.Bool) {
+	forwarded := io.TeeReader(from, to)
+	if _, err := wire.ReadPreamble(forwarded); err == nil {
+		frames := wire.NewReader(forwarded, wire.FrameBytesMax)
+		for frame, err := frames.Next(); err == nil; frame, err = frames.Next() {
+			if request, err := wire.DecodeRequest(frame); err == nil && request.Op == wire.OpWatch {
+				watches.Store(true)
+			}
+		}
+	}
+	io.Copy(to, from)
 }
 
 // peerMark, in a node's environment, lets a proxy tell the node's encrypted connections from those of

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/internal/test/nodetest"
+	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
 const (
@@ -45,9 +47,18 @@ end
 
 // Random transfers move money between the tables of two objects, while nodes, the command, its standby and PostgreSQL
 // are killed or frozen. Every reader must see the same total, and exactly the transfers up to the stored index.
+// The watches are slower than the reads, so a round that doesn't wait for them lacks the latest transfers.
 func TestReplicateShowsOneIndexUnderFaults(t *testing.T) {
-	w := newWarehouse(t, 3).start(bankScript)
-	follow := func() *nodetest.Process { return w.follow("bank.accounts", "bank.counts", "vault.boxes") }
+	w := newWarehouse(t, 3)
+	proxies := wiretest.Addrs(t, len(w.nodes))
+	for i, node := range w.nodes {
+		node.Args = append(node.Args, "--advertise", proxies[i])
+		startProxy(t, proxies[i], node.addr, uint64(i), false).set(delayWatches)
+	}
+	w.start(bankScript)
+	follow := func() *nodetest.Process {
+		return w.follow("bank.accounts", "bank.counts", "vault.boxes", "-c", strings.Join(proxies, ","))
+	}
 	copies := []*nodetest.Process{follow(), follow()}
 	w.awaitRows("select count(*) from syncsh.replication", "3")
 
