@@ -239,6 +239,41 @@ for each in watch, syncsh.Consumer(brief, "queue"):
 		want: "1\ndenied a text\ndenied a text",
 	},
 	{
+		name: "a client learns its cluster late from a node that had none",
+		ts: `for (let i = 0; i < 8; i++) await cluster.call("counter", "inc", []);
+console.log(await cluster.call("counter", "inc", []));`,
+		py: `for _ in range(8):
+    cluster.call("counter", "inc")
+print(cluster.call("counter", "inc"))`,
+		serve: func(c *mockNodes, node int, w http.ResponseWriter, r *http.Request) {
+			c.servers[node].Config.SetKeepAlivesEnabled(true)
+			named := r.Header.Get("Syncsh-Cluster")
+			if c.executed.Add(1) > 5 && named == "" {
+				w.Header().Set("Syncsh-Cluster", "first")
+			}
+			fmt.Fprintf(w, "{\"values\":[%q]}\n", named)
+		},
+		want: "first",
+	},
+	{
+		name: "an outage is no final error because another cluster has responded before it",
+		ts: `const brief = new Cluster(undefined, { timeout: 1000 });
+await brief.call("counter", "inc", []).catch((e) => console.log(e.status >= 503));`,
+		py: `try:
+    Cluster(timeout=1).call("counter", "inc")
+except SyncshError as e:
+    print(str(e.status >= 503).lower())`,
+		serve: func(c *mockNodes, _ int, w http.ResponseWriter, _ *http.Request) {
+			if c.executed.Add(1) > 1 {
+				panic(http.ErrAbortHandler)
+			}
+			w.Header().Set("Syncsh-Cluster", "other")
+			w.WriteHeader(http.StatusServiceUnavailable)
+			io.WriteString(w, refusal("no_leader", 503, "false"))
+		},
+		want: "true",
+	},
+	{
 		name: "each warning is logged once, up to a limit",
 		ts: `const logged = [];
 console.warn = (text) => logged.push(text);

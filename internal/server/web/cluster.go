@@ -21,8 +21,11 @@ func (s *Server) checkCluster(w http.ResponseWriter, r *http.Request) error {
 	if theirs == "" || s.node == nil {
 		return nil
 	}
-	if ours := s.node.Cluster(); ours == "" || ours == theirs {
+	switch s.node.Cluster() {
+	case theirs:
 		return nil
+	case "": // a request that waited here would run in whichever cluster the node joins
+		return &client.Error{Code: client.CodeNoLeader, Message: "the node has not joined a cluster yet"}
 	}
 	w.Header().Set(clusterHeader, otherCluster)
 	return &client.Error{Code: client.CodeNoLeader, Message: fmt.Sprintf(

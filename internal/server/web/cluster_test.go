@@ -1,9 +1,11 @@
 package web
 
 import (
+	"net/http"
 	"testing"
 
 	"github.com/syncsh/syncsh/internal/server/node"
+	"github.com/syncsh/syncsh/internal/test/cluster"
 )
 
 func TestRequestForAnotherCluster(t *testing.T) {
@@ -21,4 +23,13 @@ func TestRequestForAnotherCluster(t *testing.T) {
 
 	// The client must fail over even if the other cluster doesn't know its login.
 	newSecuredSite(t).expect(503, `/another cluster`, "GET /v1/status", "", clusterHeader+": abc")
+}
+
+// A blank node that kept the request waiting would serve it in whichever cluster it joins.
+func TestBlankNodeRefusesARequestForACluster(t *testing.T) {
+	n := cluster.Launch(t, node.Config{Name: "n1", Addr: "127.0.0.1:0", Expect: 3})
+	go OfNode(n, nil).Serve(n.Web()) // Serve returns when the node stops
+	s := &site{t: t, url: "http://" + n.Addr(), http: &http.Client{Transport: &http.Transport{}}}
+	t.Cleanup(s.http.CloseIdleConnections)
+	s.expect(503, `/"no_leader".*has not joined.*"happened":false`, "POST /v1/call/counter/inc?timeout=100ms", "", clusterHeader+": abc")
 }
