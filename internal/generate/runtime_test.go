@@ -247,6 +247,7 @@ console.log(await cluster.call("counter", "inc", []));`,
 print(cluster.call("counter", "inc"))`,
 		serve: func(c *mockNodes, node int, w http.ResponseWriter, r *http.Request) {
 			c.servers[node].Config.SetKeepAlivesEnabled(true)
+			w.Header().Set("Content-Type", "application/x-ndjson") // as a node does, so that Content-Length comes last
 			named := r.Header.Get("Syncsh-Cluster")
 			if c.executed.Add(1) > 5 && named == "" {
 				w.Header().Set("Syncsh-Cluster", "first")
