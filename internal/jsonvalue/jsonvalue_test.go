@@ -82,7 +82,7 @@ func TestParseRefuses(t *testing.T) {
 	for text, want := range map[string]string{
 		``: "end of input", `[1`: "end of input", `[1] 2`: "after the value", `{"a":nope}`: "invalid character",
 		`1234567890123456789`: "can't hold", `76561198000000020`: "can't hold", `1e999`: "out of range",
-		`{"$map":[["a",1],[{"$bytes":"YQ=="},2]]}`: "duplicate key", "\xff\xfe1\x00": "UTF-16",
+		`{"$map":[["a",1],[{"$bytes":"YQ=="},2]]}`: "duplicate key", "\xff\xfe1\x00": "not UTF-8",
 		`{"$number":"five"}`: "$number: expected", `{"$number":[1]}`: "$number: expected", `{"$bytes":"?"}`: "base64", `{"$bytes":{}}`: "base64",
 		`{"$map":5}`: "array of", `{"$map":[[1]]}`: "array of", `{"$map":[[[1],2]]}`: "a key must be", `{"$map":[[{"$number":"nan"},2]]}`: "a key must be",
 		strings.Repeat("[", 20000): "depth",

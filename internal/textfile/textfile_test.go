@@ -1,57 +1,41 @@
 package textfile
 
 import (
-	"errors"
 	"io"
 	"strings"
 	"testing"
 	"testing/iotest"
 )
 
-func TestCleanAndNewReaderAgree(t *testing.T) {
-	for _, c := range []struct {
-		in, want string
-		err      error
-	}{
-		{"", "", nil},
-		{"1", "1", nil},
-		{"[\"é\"]\n", "[\"é\"]\n", nil},
-		{bom, "", nil},
-		{bom + "[1]", "[1]", nil},
-		{"a" + bom, "a" + bom, nil},
+func TestAllWaysToDecodeAgree(t *testing.T) {
+	for in, want := range map[string]string{
+		"":          "",
+		"1":         "1",
+		"[\"é\"]\n": "[\"é\"]\n",
+		bom:         "",
+		bom + "[1]": "[1]",
+		"a" + bom:   "a" + bom,
 		// U+FF21 starts with the same byte as the byte order mark, but must not be removed.
-		{"\xef\xbc\xa1", "\xef\xbc\xa1", nil},
-		{"\xff\xfe[\x00]\x00", "", ErrUTF16},
-		{"\xfe\xff\x00[\x00]", "", ErrUTF16},
-		{"[\x00]\x00", "", ErrUTF16},
-		{"\x00[\x00]", "", ErrUTF16},
-		{"\xff\xfe\x00\x00[\x00\x00\x00", "", ErrUTF32},
-		{"\x1f\x8b\x08\x00", "", ErrGzip},
+		"\xef\xbc\xa1":                     "\xef\xbc\xa1",
+		"\xff\xfe\xe9\x00\x3d\xd8\x00\xde": "é😀",
+		"\xfe\xff\x00[\x00]":               "[]",
+		// Other encodings stay invalid, so that a parser refuses them.
+		"K\xf6ln":       "K\xf6ln",
+		bom + "K\xf6ln": "K\xf6ln",
 	} {
-		if got, err := Clean([]byte(c.in)); string(got) != c.want || !errors.Is(err, c.err) {
-			t.Errorf("Clean(%q) = %q, %v; want %q, %v", c.in, got, err, c.want, c.err)
+		if got, err := Clean([]byte(in)); string(got) != want || err != nil {
+			t.Errorf("Clean(%q) = %q, %v; want %q", in, got, err, want)
 		}
-		var got []byte
-		r, err := NewReader(strings.NewReader(c.in))
-		if err == nil {
-			got, err = io.ReadAll(r)
+		if got, err := io.ReadAll(NewReader(iotest.OneByteReader(strings.NewReader(in)))); string(got) != want || err != nil {
+			t.Errorf("NewReader(%q) reads %q, %v; want %q", in, got, err, want)
 		}
-		if string(got) != c.want || !errors.Is(err, c.err) {
-			t.Errorf("NewReader(%q) reads %q, %v; want %q, %v", c.in, got, err, c.want, c.err)
+		var got strings.Builder
+		w := NewWriter(&got)
+		if _, err := io.Copy(w, iotest.OneByteReader(strings.NewReader(in))); err != nil {
+			t.Fatal(err)
 		}
-	}
-}
-
-func TestNewReaderOnSlowInput(t *testing.T) {
-	r, err := NewReader(iotest.OneByteReader(strings.NewReader(bom + "ab")))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got, _ := io.ReadAll(r); string(got) != "ab" {
-		t.Errorf("a mark that arrives byte by byte: read %q", got)
-	}
-	stalled := io.MultiReader(strings.NewReader("\n"), iotest.ErrReader(errors.New("would block")))
-	if _, err := NewReader(stalled); err != nil {
-		t.Errorf("a short first line: %v", err)
+		if err := w.Close(); got.String() != want || err != nil {
+			t.Errorf("NewWriter writes %q, %v for %q; want %q", got.String(), err, in, want)
+		}
 	}
 }

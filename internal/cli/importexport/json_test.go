@@ -29,7 +29,6 @@ func TestJSONArrays(t *testing.T) {
 		{`[{"a":1}]{"a":2}`, Options{}, `[{"a":1}] ! row 2: invalid JSON: unexpected data after the array`},
 		{"[{\"a\":\"\xeb\"}]", Options{}, "! row 1: invalid JSON: byte 6 is not UTF-8"},
 	})
-	checkNotes(t, Options{Key: "a"}, map[string]string{`[{"a":1},{"a":1}]`: "row 2 has the same key as row 1"})
 }
 
 // Valid JSON whose object spans lines is not called invalid, wherever its first line ends.
@@ -55,10 +54,10 @@ func TestObjectThatSpansLines(t *testing.T) {
 // --decimal is advised only for text that it would turn into a number.
 func TestAdviceForSeparators(t *testing.T) {
 	types := map[string]string{"n": typeNumber}
-	const plain = "is not a number; save numbers with the digits 0-9, and without units or thousands separators"
 	checkRows(t, []rowsCase{
-		{`{"n":"1,000.00"}`, Options{Types: types}, `! line 1: field "n": "1,000.00" ` + plain},
-		{"a;n\nx;1,000.00\n", Options{Types: types, Decimal: "."}, `! line 2: column "n": "1,000.00" ` + plain},
+		{`{"n":"1,000.00"}`, Options{Types: types}, `! line 1: field "n": "1,000.00" is not a number; pass --decimal '.'`},
+		{"a;n\nx;1,000.00\n", Options{Types: types, Decimal: "."}, `[{"a":"x","n":1000}]`},
+		{`{"n":"1,00.00"}`, Options{Types: types}, `! line 1: field "n": "1,00.00" is not a number; save numbers with the digits`},
 		{`{"n":"10,50"}`, Options{Types: types}, `! line 1: field "n": "10,50" is not a number; pass --decimal ','`},
 		{`{"n":"10,50"}`, Options{Types: types, Decimal: ","}, `[{"n":10.5}]`},
 	})

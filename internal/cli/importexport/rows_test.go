@@ -1,9 +1,13 @@
 package importexport
 
 import (
+	"bufio"
+	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"strings"
 	"testing"
 
@@ -14,9 +18,21 @@ import (
 	"github.com/syncsh/syncsh/internal/test/effort"
 )
 
-// readRows reads the rows of an import file, and returns the call arguments for each row as JSON.
-// If an error stops the reading, the result ends with "! " and the error message.
+// readRows is like readExactly, but takes the undeclared columns of CSV as text.
 func readRows(file io.Reader, o Options) string {
+	in := bufio.NewReader(file)
+	start, _ := in.Peek(100)
+	if cmp.Or(o.Format, formatOf(bytes.Trim(start, bom+" \r\n"))) == CSV {
+		types := map[string]string{allOthers: typeString}
+		maps.Copy(types, o.Types)
+		o.Types = types
+	}
+	return readExactly(in, o)
+}
+
+// readExactly reads the rows of an import file, and returns the call arguments for each row as JSON.
+// If an error stops the reading, the result ends with "! " and the error message.
+func readExactly(file io.Reader, o Options) string {
 	var got []string
 	rows, unit, err := NewRows(file, o)
 	for err == nil {
@@ -105,7 +121,9 @@ func TestRows(t *testing.T) {
 		{"a,b\n1,2\n3,\"x\n5,6\n", Options{}, `[{"a":"1","b":"2"}] ! line 3: extraneous or missing "`},
 		{"a,b\n1,5\" disk\n3,4\n", Options{From: 3}, `[{"a":"3","b":"4"}]`},
 		{"a,b\n1,Zo\xeb\n", Options{}, `! line 2: cell 2, "Zo\xeb", is not UTF-8`},
-		{"\xff\xfea\x00", Options{}, "! input is UTF-16"},
+		{"\xff\xfea\x00\n\x00\xeb\x00", Options{}, `[{"a":"ë"}]`},
+		{"a\x00\n\x00b\x00", Options{}, "! the header in line 1 is not UTF-8"},
+		{"\x1f\x8b\x08\x00", Options{}, "! the header in line 1 is not UTF-8"},
 		{"PK\x03\x04", Options{}, "! input is a workbook"},
 		{"", Options{Format: CSV}, "! the input is empty"},
 		{"", Options{}, ""},

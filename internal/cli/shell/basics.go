@@ -2,7 +2,6 @@ package shell
 
 import (
 	"math"
-	"os"
 	"strings"
 
 	lua "github.com/yuin/gopher-lua"
@@ -13,6 +12,7 @@ import (
 	"github.com/syncsh/syncsh/internal/lua/luacode"
 	"github.com/syncsh/syncsh/internal/lua/lualib"
 	"github.com/syncsh/syncsh/internal/lua/luastd"
+	"github.com/syncsh/syncsh/internal/textfile"
 )
 
 // sessionDialect also detects calls to missing methods and assignments to a copy of an object's
@@ -259,7 +259,7 @@ func (s *Session) luaLoad(l *lua.LState) int {
 
 func (s *Session) luaLoadFile(l *lua.LState) int {
 	name := l.CheckString(1)
-	source, err := os.ReadFile(name)
+	source, err := textfile.ReadFile(name)
 	if err != nil {
 		return Return(l, lua.LNil, lua.LString(err.Error()))
 	}

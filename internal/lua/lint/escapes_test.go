@@ -36,8 +36,6 @@ func TestFilesThatDeployRefuses(t *testing.T) {
 		{"my shop.lua", `object "a"`, "without spaces"},
 		{"größe.lua", `object "a"`, "printable ASCII"},
 		{strings.Repeat("a", 65), `object "a"`, "1 to 64 bytes"},
-		{"a.lua", "\xff\xfeo\x00b\x00", "UTF-16"},
-		{"a.lua", "\x1f\x8b\x08", "gzip"},
 	} {
 		found := Check([]command.Script{{Name: c.name, Source: c.source}}, nil)
 		if len(found) != 1 || !strings.Contains(found[0].Text, c.want) {

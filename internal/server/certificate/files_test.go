@@ -27,7 +27,7 @@ func TestFormsOfFiles(t *testing.T) {
 		{"joined files with marks", strings.ReplaceAll(chain, "-----BEGIN", bom+"-----BEGIN"), key, ""},
 		{"CRLF", strings.ReplaceAll(chain, "\n", "\r\n"), strings.ReplaceAll(key, "\n", "\r\n"), ""},
 		{"an encrypted copy after the key", chain, key + string(pkcs8), ""},
-		{"UTF-16", "\xff\xfe-\x00", key, "tls.crt: input is UTF-16"},
+		{"UTF-16", "\xff\xfe" + strings.Join(strings.Split(chain, ""), "\x00") + "\x00", key, ""},
 		{"encrypted as PKCS #8", chain, string(pkcs8), "tls.key is encrypted"},
 		{"encrypted with a header", chain, string(legacy), "tls.key is encrypted"},
 	} {

@@ -124,8 +124,8 @@ func TestBodiesAsEditorsSaveThem(t *testing.T) {
 	s.expect(200, `/^{"values":\[3\].*\n{"values":\[4\].*$`, "POST /v1/calls", line+line)
 	s.expect(200, `/report`, "POST /v1/scripts", bom+`{"a.lua":"object 'a'"}`)
 	for _, what := range []string{"POST /v1/call/counter/inc", "POST /v1/calls", "POST /v1/scripts", "PUT /v1/scripts/a.lua"} {
-		s.expect(400, `/UTF-16`, what, "\xff\xfe[\x00]\x00")
-		s.expect(400, `/gzip`, what, "\x1f\x8b\x08\x00")
+		s.expect(400, `/"error"`, what, "\xff\xfe[\x00]\x00")
+		s.expect(400, `/"error"`, what, "\x1f\x8b\x08\x00")
 	}
 }
 
