@@ -151,7 +151,7 @@ func (s *scope) compare(left tokens, operator string, others ...tokens) (found [
 // cutOperand splits the tokens after their first operand. It returns nothing if they begin with none.
 func (ts tokens) cutOperand() (first, rest tokens) {
 	for i := 0; ; i++ {
-		for ts.at(i).is("+", "-", "~", ".") {
+		for ts.at(i).is(signs...) {
 			i++
 		}
 		if i >= len(ts) || !ts[i].beginsTerm() {
@@ -176,7 +176,7 @@ func (ts tokens) cutOperand() (first, rest tokens) {
 func (t token) beginsTerm() bool {
 	switch t.kind {
 	case otherToken:
-		return t.is("(") || continuesWord(rune(t.text[0]))
+		return t.is("(") || t.isNumber() || continuesWord(rune(t.text[0]))
 	case wordToken:
 		return !t.is(keywords...) || t.is("cast", "current_date", "current_time", "current_timestamp")
 	}
@@ -207,15 +207,18 @@ func (ts tokens) isNumeric() bool {
 	return ts.isCall("count", "sum", "total", "avg", "median", "round", "unixepoch")
 }
 
-// numericFunctions are those that return a number or NULL, and that isNumeric doesn't know.
-var numericFunctions = slices.Concat(percentiles, []string{
+// functionsOfNumbers take numbers, and return a number or NULL.
+var functionsOfNumbers = slices.Concat(percentiles, []string{
+	"sum", "total", "avg", "median", "round",
 	"var_pop", "var_samp", "stddev_pop", "stddev_samp", "skewness_pop", "skewness_samp", "kurtosis_pop", "kurtosis_samp",
 	"covar_pop", "covar_samp", "corr", "regr_r2", "regr_sxx", "regr_syy", "regr_sxy", "regr_avgx", "regr_avgy", "regr_slope",
 	"regr_intercept", "regr_count", "every", "some", "bit_and", "bit_or", "bit_xor",
 	"abs", "sign", "floor", "ceil", "ceiling", "trunc", "mod", "sqrt", "cbrt", "pow", "power", "exp", "ln", "log", "log2", "log10",
 	"sin", "cos", "tan", "cot", "asin", "acos", "atan", "atan2", "sinh", "cosh", "tanh", "asinh", "acosh", "atanh", "degrees", "radians",
-	"length", "octet_length", "instr", "unicode", "julianday", "json_array_length",
 })
+
+// numericFunctions return a number or NULL, whatever they take.
+var numericFunctions = slices.Concat(functionsOfNumbers, []string{"length", "octet_length", "instr", "unicode", "julianday", "json_array_length"})
 
 // computesNumber is like isNumeric, but knows more forms. It is for operands whose values can't be looked up, such as
 // abs(sum(x)). For the others, the values lead to better advice.
@@ -233,10 +236,7 @@ func (ts tokens) computesNumber() bool {
 	return false
 }
 
-// isNumber reports whether t is a number, or the part before its point.
-func (t token) isNumber() bool {
-	return t.kind == otherToken && t.text != "" && '0' <= t.text[0] && t.text[0] <= '9'
-}
+func (t token) isNumber() bool { return t.kind == otherToken && beginsNumber(t.text) }
 
 // unwrapped returns the part of an operand that supplies its values. That of (select max(x) from t) is x.
 func (o operand) unwrapped() operand {

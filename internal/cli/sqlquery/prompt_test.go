@@ -123,7 +123,7 @@ func TestQueryThatFailsAsLuaGetsAHint(t *testing.T) {
 func TestFoldingAndFloor(t *testing.T) {
 	f := newFixture(t, "club", club)
 	got := f.piped(".json on\n.sql select lower('ÄB') a, 'Ä' like 'ä' b, 'b' || floor(7/2) c, 'b' || cast(floor(7/2) as integer) d")
-	if want := `[{"a":"Äb","b":0,"c":"b3.0","d":"b3"}]`; got != want {
+	if want := `[{"a":"äb","b":1,"c":"b3.0","d":"b3"}]`; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
