@@ -134,7 +134,7 @@ func (v Verdict) JSON() any {
 		for _, d := range m.Differences {
 			dj := differenceJSON{Kind: string(d.Kind), Error: d.Error, Calls: d.Calls}
 			dj.First.Index, dj.First.Clock = d.Index, d.Clock
-			dj.First.LogCommand, _ = luatext.DecodeLogCommand(d.Command)
+			dj.First.LogCommand, _ = firstCall(d)
 			dj.First.Was, dj.First.Is = luatext.ResultTexts(d.Was, d.Is)
 			dj.First.Paths, _ = luatext.ChangedPlaces(d.Paths) // the state machine encoded them
 			dj.First.PathsLeftOut = d.PathsLeftOut

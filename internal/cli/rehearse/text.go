@@ -181,8 +181,19 @@ func someObjects(names []string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
 }
 
+// firstCall returns the example of a difference. A tick is shown as the call of its timer.
+func firstCall(d *history.Difference) (luatext.LogCommand, error) {
+	logged, err := luatext.DecodeLogCommand(d.Command)
+	if err != nil || d.Timer == nil {
+		return logged, err
+	}
+	call, err := luatext.DecodeLogCommand(d.Timer)
+	call.Kind = logged.Kind
+	return call, err
+}
+
 func writeDifference(w io.Writer, d *history.Difference) error {
-	call, err := luatext.DecodeLogCommand(d.Command)
+	call, err := firstCall(d)
 	if err != nil {
 		return err
 	}

@@ -196,7 +196,7 @@ func TestDirectoryReportsOtherResultOfCallee(t *testing.T) {
 	shop.Source += " -- edited"
 	last := w.deploy(shop, audit)
 	r, err := open(t, "n1", fs).Rehearse(t.Context(), []command.Script{stock("2"), shop, audit}, 0, last)
-	if err != nil || len(r.Methods) != 1 || r.Methods[0].difference(OtherResult, "") == nil || r.Calls() != 2 || r.Untried != 0 {
+	if err != nil || len(r.Methods) != 1 || r.Methods[0].difference(group{kind: OtherResult}) == nil || r.Calls() != 2 || r.Untried != 0 {
 		t.Errorf("got %+v, %v; want two calls with another result, and none skipped", r, err)
 	}
 }

@@ -70,7 +70,7 @@ func (p *Past) runSample(ctx context.Context, t *tally, scripts []command.Script
 		t.Sampled++
 		t.Unsampled--
 		if kind, text := differ(now.Result, call.was.Result); kind == FailsNow {
-			call.method.record(kind, text, uint64(call.index), now.clock, commandOf(call.entry, call.index), now.Result, call.was.Result)
+			call.method.record(kind, text, uint64(call.index), now.clock, commandOf(call.entry, call.index), now.Outcome, call.was)
 		}
 		return nil
 	})

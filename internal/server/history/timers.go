@@ -34,7 +34,7 @@ type timerMethod struct{ prototype, method string }
 // A TimerFailure groups the timers of one method that fail with the same error.
 type TimerFailure struct {
 	Method string // object:method, of the first such timer
-	Error  string // with numbers masked
+	Error  string // with # for the numbers that vary
 	Timers int
 	Result []byte // the encoded error of the first timer that failed in this way
 }
@@ -98,7 +98,7 @@ func (r *PendingTimers) fireReplayed(ctx context.Context, m *luafsm.Machine, d *
 // A failureKind identifies a TimerFailure.
 type failureKind struct {
 	timerMethod
-	text string
+	pattern string // see errorPattern
 }
 
 // fire fires and counts the pending timers. It returns their failures, by kind and by timer id.
@@ -108,12 +108,14 @@ func (r *PendingTimers) fire(ctx context.Context, f *firing, d *command.Descript
 		r.Fired++
 		if failure != nil {
 			o, _ := d.Object(t.Object)
-			k := failureKind{timerMethod{cmp.Or(o.Prototype, t.Object), t.Method}, common(decode(failure))}
+			text := errorText(decode(failure))
+			k := failureKind{timerMethod{cmp.Or(o.Prototype, t.Object), t.Method}, errorPattern(text)}
 			if groups[k] == nil {
-				groups[k] = &TimerFailure{Method: t.Object + ":" + t.Method, Error: k.text, Result: bytes.Clone(failure)}
+				groups[k] = &TimerFailure{Method: t.Object + ":" + t.Method, Error: clipError(text), Result: bytes.Clone(failure)}
 			}
 			failed[t.ID] = groups[k]
 			groups[k].Timers++
+			groups[k].Error = maskVarying(groups[k].Error, text)
 		}
 		return ctx.Err()
 	})
