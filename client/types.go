@@ -160,6 +160,8 @@ type TimerList = command.TimerList
 //		// is missing, an object is migrating, or the quota is full. Error says which.
 //		Missing bool
 //	}
+//
+//	func (t FailedTimer) LacksMethod() bool
 type FailedTimer = command.FailedTimer
 
 // PendingTimer is a timer that has yet to fire.

@@ -1,7 +1,9 @@
 package command
 
 import (
+	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/syncsh/syncsh/internal/codec"
 )
@@ -71,7 +73,19 @@ type FailedTimer struct {
 	Error    string `json:"error"`
 	// Missing means that the timer can't run yet, and fires by itself once it can: its method
 	// is missing, an object is migrating, or the quota is full. Error says which.
-	Missing bool `json:"method_missing"`
+	Missing bool `json:"waiting"`
+}
+
+// LacksMethod reports whether the timer waits for a deploy of its method. The wire format has no field for that,
+// but a machine's messages never change.
+func (t FailedTimer) LacksMethod() bool {
+	reasons := []string{
+		t.Object + " has no method ",
+		t.Object + ":" + t.Method + " is a local method",
+		t.Object + ":" + t.Method + " is a query method",
+		"no script defines the methods of ",
+	}
+	return t.Missing && slices.ContainsFunc(reasons, func(reason string) bool { return strings.HasPrefix(t.Error, reason) })
 }
 
 func AppendTimerList(b []byte, l TimerList) []byte {
