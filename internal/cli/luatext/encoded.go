@@ -3,6 +3,7 @@ package luatext
 import (
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/yuin/gopher-lua/ast"
 
@@ -15,9 +16,13 @@ var errNoLiteral = errors.New(`expected a Lua value, such as "text", 5, true or 
 func ParseValue(text string) (encoded []byte, err error) {
 	ret := ParseExpression(text)
 	if ret == nil {
-		return nil, errNoLiteral
+		return nil, valueError(text)
 	}
-	return encodeLiteral(ret.Exprs[0])
+	encoded, err = encodeLiteral(ret.Exprs[0])
+	if errors.Is(err, errNoLiteral) {
+		return nil, valueError(text)
+	}
+	return encoded, err
 }
 
 // EncodeArg encodes the result of ParseArg.
@@ -45,7 +50,7 @@ const previewFieldsMax = 1000
 
 // A Preview is the report of a dry run, for a page that shows the changes as a table.
 type Preview struct {
-	Text      string        // as .explain prints it, but without the changes if there are any
+	Text      string        // the sections that .explain prints, but without the changes if there are any
 	Fields    []FieldChange // none has stayed equal
 	Remaining int           // the number of changes that Fields lacks
 }
@@ -64,5 +69,5 @@ func DryRunPreview(r command.Result) (Preview, error) {
 	if len(fields) > 0 {
 		x.sections = slices.DeleteFunc(x.sections, func(s section) bool { return s.label == changesLabel })
 	}
-	return Preview{Text: x.Text(), Fields: fields, Remaining: x.differences() - len(fields)}, nil
+	return Preview{Text: strings.Join(x.lines(), "\n"), Fields: fields, Remaining: x.differences() - len(fields)}, nil
 }

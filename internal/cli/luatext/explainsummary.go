@@ -16,11 +16,14 @@ const (
 
 // Text formats the whole explanation.
 func (x *Explanation) Text() string {
-	var lines []string
+	return strings.Join(append(x.lines(), NothingChanged), "\n")
+}
+
+func (x *Explanation) lines() (lines []string) {
 	for _, part := range x.sections {
 		lines = append(lines, part.format(part.lines)...)
 	}
-	return strings.Join(append(lines, NothingChanged), "\n")
+	return lines
 }
 
 // Summary is like Text, but has only the first lines of each section, and counts the others.

@@ -18,14 +18,16 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
+var browserEngines = []struct {
+	name  string
+	start func(t *testing.T, project string) func() browserTab
+}{{"Chromium", startChromium}, {"Firefox", startFirefox}, {"WebKit", startWebKit}}
+
 // The application of docs/WEB.md and the console work in each browser engine, over HTTP/1.1.
 func TestGatewayWithBrowsers(t *testing.T) {
 	project := newPageProject(t)
 	site := startNotesSite(t, project)
-	for _, engine := range []struct {
-		name  string
-		start func(t *testing.T, project string) func() browserTab
-	}{{"Chromium", startChromium}, {"Firefox", startFirefox}, {"WebKit", startWebKit}} {
+	for _, engine := range browserEngines {
 		t.Run(engine.name, func(t *testing.T) {
 			openTab := engine.start(t, project)
 			first := openTab()
@@ -213,50 +215,36 @@ func (s *notesSite) awaitRestoredPage(tab browserTab) {
 
 // walkThroughConsole calls a method, uses the prompt, finds and edits a value, and looks at the cluster.
 func (s *notesSite) walkThroughConsole(tab browserTab) {
-	element := func(selector string) string { return fmt.Sprintf("document.querySelector(%q)", selector) }
-	awaitText := func(selector, text string) {
-		tab.t.Helper()
-		tab.await(fmt.Sprintf(`%[1]s.offsetHeight > 0 && %[1]s.innerText.includes(%q)`, element(selector), text), true)
-	}
-	click := func(selector, text string) {
-		tab.t.Helper()
-		tab.do(fmt.Sprintf(`[...document.querySelectorAll(%q)].find(e => e.offsetHeight && !e.disabled && e.textContent.startsWith(%q)).click()`, selector, text))
-	}
-	fill := func(selector, text string) {
-		tab.t.Helper()
-		tab.do(fmt.Sprintf(`%[1]s.value = %[2]q; %[1]s.dispatchEvent(new Event("input", {bubbles: true}))`, element(selector), text))
-	}
-
 	tab.navigate(s.consoleURL)
-	click("#objects button", "notes")
-	click("#parts button", "Methods")
-	click("#method-list button", "set_banner")
-	awaitText("#form h2", "set_banner")
-	fill("#form textarea", "from the form")
-	fill("#form input", s.visitor)
-	click("#form button", "Call")
-	awaitText("#result", "Applied")
+	tab.click("#objects button", "notes")
+	tab.click("#parts button", "Methods")
+	tab.click("#method-list button", "set_banner")
+	tab.awaitText("#form h2", "set_banner")
+	tab.fill("#form textarea", "from the form")
+	tab.fill("#form input", s.visitor)
+	tab.click("#form button", "Call")
+	tab.awaitText("#result", "Applied")
 
-	click("#parts button", "Records")
-	awaitText("#rows", "from the form")
-	click("#rows button", "banner_text")
-	awaitText("#value", "from the form")
-	click("#edit", "Edit")
-	awaitText("#change", "Read it as")
-	fill("#draft", "from the dialog")
-	click("#preview", "Preview")
-	click("#apply", "")
-	awaitText("#undo", "syncsh undo")
-	click("#change-close", "Close")
+	tab.click("#parts button", "Records")
+	tab.awaitText("#rows", "from the form")
+	tab.click("#rows button", "banner_text")
+	tab.awaitText("#value", "from the form")
+	tab.click("#edit", "Edit")
+	tab.awaitText("#change", "Read it as")
+	tab.fill("#draft", "from the dialog")
+	tab.click("#preview", "Preview")
+	tab.click("#apply", "")
+	tab.awaitText("#undo", "syncsh undo")
+	tab.click("#change-close", "Close")
 
-	fill("#input", "notes:banner():upper()")
-	tab.do(element("#input") + `.dispatchEvent(new KeyboardEvent("keydown", {key: "Enter"}))`)
-	awaitText("#out", "FROM THE DIALOG")
+	tab.fill("#input", "notes:banner():upper()")
+	tab.do(`document.querySelector("#input").dispatchEvent(new KeyboardEvent("keydown", {key: "Enter"}))`)
+	tab.awaitText("#out", "FROM THE DIALOG")
 
-	click("#views button", "Cluster")
-	awaitText("#nodes", "leader")
+	tab.click("#views button", "Cluster")
+	tab.awaitText("#nodes", "leader")
 	tab.leave(`history.back()`)
-	awaitText("#value", "from the dialog")
+	tab.awaitText("#value", "from the dialog")
 }
 
 // A vote on the page of examples/poll counts once, although its first responses are lost.

@@ -4,9 +4,11 @@ import {patch, setText} from "./draw.js";
 import {count, number} from "./format.js";
 import {go, onPlace, place, poller} from "./place.js";
 import {$, make} from "./shared.js";
+import {cluster} from "./status.js";
 
 let objectsSkipped = 0;
 let objectsPerPage = 0;
+let hasObjects = true; // until the list says otherwise
 
 export const pollObjects = poller(() => ["objects", {text: $("search").value, skip: objectsSkipped}], a => {
   if (a.problem) return patch($("objects"), [a.problem], text => make("p", {class: "note error"}, text));
@@ -22,7 +24,24 @@ export const pollObjects = poller(() => ["objects", {text: $("search").value, sk
   $("objects-next").disabled = skip + objects.length >= matches;
   if (!place.object && place.view === "records" && objects.length) go(homeOf(objects[0]), {replace: true});
   markSelected();
+  if (!$("search").value) hasObjects = matches > 0;
+  showEmpty();
 });
+
+const firstSteps = `This cluster has no objects yet. Write one with New, or deploy a script or a built-in object:
+
+    syncsh deploy FILE.lua
+    syncsh deploy kv`;
+
+// showEmpty says what to do if there is no object to open.
+function showEmpty() {
+  const isEmpty = !hasObjects && !place.object && place.view === "records";
+  $("empty").hidden = !isEmpty;
+  if (!isEmpty) return;
+  $("records").hidden = true;
+  setText("empty", cluster.mayDeploy ? firstSteps : "This cluster has no object that your login may use.");
+}
+onPlace(showEmpty);
 
 // markSelected also makes the list one stop for Tab. The arrow keys move in it.
 function markSelected() {

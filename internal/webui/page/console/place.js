@@ -127,7 +127,7 @@ export function poller(request, show) {
     }
     const a = await act(...args);
     if (!a || mine !== turn) return;
-    const pause = show(a) ?? (a.problem ? 4000 : Math.max(1000, 3 * (performance.now() - began)));
+    const pause = show(a) ?? (a.lost ? 1000 : a.problem ? 4000 : Math.max(1000, 3 * (performance.now() - began)));
     if (!a.denied && pause !== false) timer = setTimeout(poll, pause);
   };
 }

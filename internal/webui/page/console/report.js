@@ -9,7 +9,7 @@ import {make} from "./shared.js";
 const unknownAdvice = "Outcome unknown: this may have happened, or may still happen. Check the data before you repeat it.";
 
 export const problemReport = a => a.unknown ? {text: unknownAdvice + "\n" + a.problem, style: "unknown"} : {text: a.problem, style: "error"};
-export const previewReport = ({fails, ...report}) => ({...report, style: fails ? "error" : ""});
+export const previewReport = ({fails, text, ...report}) => fails ? {...report, text, style: "error"} : {...report, text: text + "\nThis is only a preview."};
 
 export function showReport(element, {text, style, changes, remaining}) {
   element.replaceChildren();

@@ -1,10 +1,12 @@
 // The code that the console shares with the playground, as a module. The server inserts it here.
 
-/* global $, act, ask, firstObject, input, make, newScriptName, over, paint, print, running, say, showLine, stop, template */
+/* global $, act, ask, firstObject, input, isLost, loseInputs, lostResponse, make, newScriptName, over, paint, print, running, say */
+/* global showLine, stop, template */
 /* global secret:writable, world:writable */
 /* include shared.js */
 
-export {$, act, ask, firstObject, input, make, newScriptName, over, paint, print, running, say, secret, showLine, stop, template, world};
+export {$, act, ask, firstObject, input, isLost, loseInputs, lostResponse, make, newScriptName, over, paint, print, running, say};
+export {secret, showLine, stop, template, world};
 
 export function setSecret(text) {
   secret = text;
