@@ -123,9 +123,11 @@ func TestBodiesAsEditorsSaveThem(t *testing.T) {
 	line := bom + `["counter","inc"]` + "\r\n"
 	s.expect(200, `/^{"values":\[3\].*\n{"values":\[4\].*$`, "POST /v1/calls", line+line)
 	s.expect(200, `/report`, "POST /v1/scripts", bom+`{"a.lua":"object 'a'"}`)
-	for _, what := range []string{"POST /v1/call/counter/inc", "POST /v1/calls", "POST /v1/scripts", "PUT /v1/scripts/a.lua"} {
-		s.expect(400, `/"error"`, what, "\xff\xfe[\x00]\x00")
-		s.expect(400, `/"error"`, what, "\x1f\x8b\x08\x00")
+	for _, body := range []string{"\xff\xfe[\x00]\x00", "\x1f\x8b\x08\x00"} { // UTF-16 and gzip
+		s.expect(400, `/not UTF-8`, "POST /v1/call/counter/inc", body)
+		s.expect(200, `/not UTF-8`, "POST /v1/calls", body) // each line has its own status
+		s.expect(400, `/not UTF-8`, "POST /v1/scripts", body)
+		s.expect(400, `/Invalid token`, "PUT /v1/scripts/a.lua", body)
 	}
 }
 
