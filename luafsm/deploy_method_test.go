@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/luafsm/state"
 )
@@ -74,6 +75,21 @@ func TestStepGivesUpOnlyWithAReason(t *testing.T) {
 		case c.want == "" || len(halted) != 1 || !strings.Contains(halted[0].Error, c.want):
 			t.Errorf("%s: got the migrations %+v, want the error %q", c.results, halted, c.want)
 		}
+	}
+}
+
+// Until a rolling upgrade has ended, a step that gives up ends its migration, and only a warning says so.
+// The warning survives a restart.
+func TestIgnoredReasonIsReported(t *testing.T) {
+	r := rigAt(t, beforeGivingUp)
+	r.deployScripts(stepwiseScript("t", 1, ""))
+	r.deployScripts(stepwiseScript("t", 2, `return nil, "bad row"`))
+	r.finishMigrations()
+	r.m = restored(t, r.m)
+	d := codec.NewDecoder(r.query(command.AppendMigrationWarning(nil)).Values[1:])
+	const want = `t:migrate returned nil, "bad row", which does not make it fail; call error instead`
+	if got, err := d.String(); got != want {
+		t.Errorf("got the warning %q, %v, want %q", got, err, want)
 	}
 }
 

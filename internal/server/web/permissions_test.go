@@ -99,6 +99,7 @@ var operations = []struct {
 	{wire.OpQuery, command.AppendPendingTimers(nil, command.PendingQuery{Object: "board", Limit: 1}), boardReaders},
 	{wire.OpQuery, command.AppendListMigrations(nil), allReaders},
 	{wire.OpQuery, command.AppendSelect(nil, command.SelectQuery{Object: "board", Index: "by_owner", Method: "count"}), boardReaders},
+	{wire.OpQuery, command.AppendMigrationWarning(nil), allReaders},
 	{wire.OpQuery, command.AppendDeploymentsQuery(nil, true), allReaders},
 	{wire.OpQuery, command.AppendExecQuery(nil, command.ExecReadOnly, "return board", nil), "DA"},
 	{wire.OpQuery, command.AppendExecQuery(nil, command.ExecDryRun, "return board", nil), "DA"},
