@@ -87,3 +87,26 @@ func TestRehearsalFollowsTheRulesOfTheDeploy(t *testing.T) {
 		})
 	}
 }
+
+// A script that is not rehearsed gets its old rules back from a logged rollback, also beside a migration.
+func TestRehearsalFollowsARollbackOfAnotherScript(t *testing.T) {
+	shop := func(version int) command.Script {
+		return command.Script{Name: "shop.lua", Source: fmt.Sprintf(`local Shop = object("shop", {version = %d})
+function Shop:migrate() end
+function Shop.replicated:buy() return till:spend(60) end`, version)}
+	}
+	fs := persist.NewMemFS()
+	w := newFakeNode(t, "n1", fs)
+	w.onResult = func(_ int, result []byte) { w.must(decode(result).Err()) }
+	w.commit(command.AppendUpgrade(nil, 14))
+	w.deploy(till(1, ""), shop(1))
+	w.commit(command.AppendUpgrade(nil, luafsm.MachineVersion))
+	w.deploy(till(1, "-- edited"))
+	w.commit(command.AppendRollback(nil, nil, []command.Script{till(1, "")}))
+	last := w.commit(call("shop", "buy"))
+	r, err := open(t, "n1", fs).Rehearse(t.Context(), []command.Script{shop(2)}, 0, last)
+	w.must(err)
+	if got := differencesOf(r); got != "" || r.Calls() != 1 {
+		t.Errorf("%d calls have the differences %q, expected 1 with none", r.Calls(), got)
+	}
+}
