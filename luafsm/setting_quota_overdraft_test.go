@@ -50,7 +50,7 @@ func TestQueuesDrainWithoutRoom(t *testing.T) {
 			r.set("state_bytes", 1)
 		},
 		"exceeded by parked timers": func(r *rig) {
-			for range 10 {
+			for range 20 {
 				r.call("hoard", "put_later", 100)
 			}
 			r.set("state_bytes", float64(r.m.Usage().Bytes))

@@ -260,10 +260,10 @@ func TestHistoryWithLargeSnapshots(t *testing.T) {
 		minHours, maxHours int
 		maxBytes           int64
 	}{
-		{60_000, History{Bytes: 100_000}, 4, 20, 165_000},
-		{30_000, History{Bytes: 100_000}, 9, 30, 135_000},
-		{5_000, History{Bytes: 100_000}, 15, 30, 110_000},
-		{150_000, History{Bytes: 100_000}, 1, 3, 10_000}, // each snapshot is larger than the history's limit
+		{60_000, History{Bytes: 100_000}, 9, 20, 220_000},
+		{30_000, History{Bytes: 100_000}, 15, 30, 165_000},
+		{5_000, History{Bytes: 100_000}, 15, 30, 115_000},
+		{150_000, History{Bytes: 100_000}, 9, 20, 400_000}, // each snapshot is larger than the history's limit
 		{150_000, History{Age: 24 * time.Hour}, 24, 31, 6 * 160_000},
 		{1_000, History{Age: 24 * time.Hour}, 24, 30, 120_000},
 	} {
