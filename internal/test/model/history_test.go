@@ -152,7 +152,7 @@ func rehearse(r *run, p *history.Past, scripts []command.Script, from, to raft.I
 			missing++
 		}
 	}
-	if m, d := firstDifference(found); d != nil {
+	if m, d := firstDifference(found); d != nil && !gainsSavepoints(p, found, m, d) {
 		expected := followsFromFinishing(m, d, &found.Deployed) || parksTimerAgain(r, d)
 		if r.steps[d.Index].haltedMigrations == 0 || !expected {
 			return fmt.Errorf("rehearse from %d to %d: %s at %d: %s %s", from, to, m.Name, d.Index, d.Kind, d.Error)
@@ -187,6 +187,18 @@ func firstDifference(found *history.Rehearsal) (method *history.Method, first *h
 		}
 	}
 	return method, first
+}
+
+// gainsSavepoints reports whether a difference is that of a call whose pcall kept its writes in the log. The
+// rehearsal runs it under the rules that a deploy would get.
+func gainsSavepoints(p *history.Past, found *history.Rehearsal, m *history.Method, d *history.Difference) bool {
+	const savepointsSince = 15
+	if !strings.HasSuffix(m.Name, ":attempt") || found.Version < savepointsSince {
+		return false
+	}
+	then := must(p.At(context.Background(), uint64(d.Index)))
+	result := query(then, command.AppendListRules(nil))
+	return slices.ContainsFunc(must(command.DecodeRules(result.Values)), func(r command.Rules) bool { return r.Version < savepointsSince })
 }
 
 // followsFromFinishing reports whether a difference is to be expected once the rehearsed scripts have

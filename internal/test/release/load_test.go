@@ -1,10 +1,11 @@
 package release
 
 import (
-	"bytes"
+	"fmt"
 	"path/filepath"
 	"testing"
 
+	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/luafsm"
@@ -41,18 +42,24 @@ func TestBackupLoads(t *testing.T) {
 		}
 		apply(command.AppendLoadCommit(nil, 1, plan.Names()))
 
-		contents := func(m *luafsm.Machine, object string) []byte {
-			b := must(command.ParseResult(luafsm.NewQuerier().Query(m.Publish(), command.AppendGet(nil, object, nil), nil))).Values
+		contents := func(m *luafsm.Machine, object string) string {
+			encoded := must(command.ParseResult(luafsm.NewQuerier().Query(m.Publish(), command.AppendGet(nil, object, nil), nil))).Values
+			state := must(client.DecodeValues(encoded))[0]
+			if object == "queue" { // the load migrates its defaults
+				delete(state.(map[string]any), "options")
+				delete(state.(map[string]any), "dead_is_default")
+			}
+			text := fmt.Sprintf("%#v", state)
 			for _, id := range m.TimerIDs() {
 				if timer, _ := m.Timer(id); timer.Object == object {
-					b = command.AppendCall(b, 0, uint64(timer.Due), object, timer.Method, timer.Args)
+					text += fmt.Sprintf(", at %d %s(%q)", timer.Due, timer.Method, timer.Args)
 				}
 			}
-			return b
+			return text
 		}
 		for _, name := range plan.Names() {
-			if got, want := contents(m, name), contents(old, name); !bytes.Equal(got, want) {
-				t.Errorf("%s: got %q, want %q", name, got, want)
+			if got, want := contents(m, name), contents(old, name); got != want {
+				t.Errorf("%s: got %s, want %s", name, got, want)
 			}
 		}
 		if len(m.TimerIDs()) == 0 {
