@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"bytes"
 	"crypto/x509"
 	"encoding/base64"
 	"fmt"
@@ -27,6 +28,9 @@ func readSecrets(file string) ([]jose.JSONWebKey, error) {
 	}
 	if text, err = textfile.Clean(text); err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
+	}
+	if bytes.Contains(text[:min(len(text), 2)], []byte{0}) { // the checks below would not recognize a public key or a comment
+		return nil, fmt.Errorf("%s is UTF-32, or UTF-16 without a byte order mark; save it as UTF-8", file)
 	}
 	if keyType.Match(text) {
 		return nil, fmt.Errorf("%s has JSON Web Keys, not a shared secret; give their URL to --jwks-url", file)

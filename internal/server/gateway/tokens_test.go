@@ -299,8 +299,11 @@ func TestSecretFile(t *testing.T) {
 		"\n":                                    "is empty",
 		"hunter2":                               "at least 32 bytes",
 		"-----BEGIN PUBLIC KEY-----\n" + secret: "PEM file",
-		"# the secret for the tokens of notes\n" + secret:      "no comments",
-		"\xff\xfe" + strings.Repeat("a\x00", secretBytesMin-1): "at least 32 bytes",
+		"# the secret for the tokens of notes\n" + secret:                    "no comments",
+		"\xff\xfe" + strings.Repeat("a\x00", secretBytesMin-1):               "at least 32 bytes",
+		strings.Repeat("a\x00", secretBytesMin):                              "save it as UTF-8",
+		strings.Repeat("\x00a", secretBytesMin):                              "save it as UTF-8",
+		"\xff\xfe\x00\x00" + strings.Repeat("a\x00\x00\x00", secretBytesMin): "save it as UTF-8",
 	} {
 		if _, err := readSecrets(writeFile(t, file+"2", text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want %s", text, err, want)
