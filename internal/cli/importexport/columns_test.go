@@ -3,6 +3,8 @@ package importexport
 import (
 	"strings"
 	"testing"
+
+	"github.com/syncsh/syncsh/internal/diag"
 )
 
 // Columns that don't look like text stop the import before its first row. The error ends with the flags to add.
@@ -116,4 +118,21 @@ func TestRepeatedKeyStopsTheImport(t *testing.T) {
 		{`{"a":1}` + "\n" + `{"a":1}`, Options{Key: "a", From: 2}, "! line 2: the row has the same key as line 1"},
 		{`[{"a":1},{"a":1}]`, Options{Key: "a", From: 2}, "! row 2: the row has the same key as row 1"},
 	})
+}
+
+func TestRememberedKeysAreBounded(t *testing.T) {
+	const file = "a\nx\ny\n"
+	checkRows(t, []rowsCase{
+		{file, Options{Key: "a", keysMax: 1}, `["x",{"a":"x"}] ! line 3: only 1 keys can be checked for repetitions; pass --ignore repeated-key`},
+		{file, Options{Key: "a", keysMax: 1, From: 3, RepeatsKeys: true}, `["y",{"a":"y"}]`},
+	})
+}
+
+func TestOmittingAFieldThatNoRowHasWarns(t *testing.T) {
+	var warnings []string
+	o := Options{Omit: []string{"b", "pasword"}, Warn: func(d diag.Diagnostic) { warnings = append(warnings, d.Message()) }}
+	readExactly(strings.NewReader(`{"a":1,"password":"x"}`+"\n"+`{"a":2,"b":3}`), o)
+	if len(warnings) != 1 || !strings.Contains(warnings[0], `no row has the field "pasword"`) {
+		t.Errorf("got %q, want one warning, about pasword", warnings)
+	}
 }
