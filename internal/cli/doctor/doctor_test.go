@@ -158,10 +158,6 @@ func TestLeaseReads(t *testing.T) {
 	if got := leaseReads(nodes); len(got) != 1 || got[0].Status != Warn || got[0].Seen != "disabled on n2, enabled on n1" {
 		t.Errorf("on one node: %+v", got)
 	}
-	nodes[0].Version, nodes[1].Version = "new", "old"
-	if got := leaseReads(nodes); got != nil {
-		t.Errorf("during an upgrade: %+v", got)
-	}
 }
 
 // Members that differ in --cert, have diverged, or whose limits exceed their memory get a warning.

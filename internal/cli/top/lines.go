@@ -195,7 +195,7 @@ func (v *View) callRows() [][]tty.Cell {
 	if len(v.Calls) == 0 {
 		why := "no calls yet"
 		if !slices.ContainsFunc(v.Nodes, func(n Node) bool { return n.Counts }) {
-			why = "the nodes are not ready, or run an older version that does not count calls"
+			why = "the nodes are not ready"
 		}
 		rows = append(rows, []tty.Cell{{Text: why, Colour: tty.Grey}})
 	}
