@@ -39,7 +39,7 @@ EXAMPLES := examples/README.md examples/nodes examples/booking/setup examples/le
 EXAMPLES += $(wildcard $(addprefix examples/*/*.,md lua go py ts tsx html css conf sh) examples/*/v2/*.lua examples/*/testdata/*/*.lua)
 
 # The manual, with the files outside docs/ that it links to.
-MANUAL := docs README.md CHANGELOG.md CONTRIBUTING.md LICENSE contrib/README.md contrib/haproxy
+MANUAL := docs README.md CHANGELOG.md CONTRIBUTING.md LICENSE contrib/README.md contrib/haproxy contrib/systemd/syncsh-replicate@.service
 MANUAL += sdk/README.md sdk/python/README.md sdk/typescript/README.md scripts/spec $(EXAMPLES)
 
 # Man pages, the manual, shell completions and the licenses of the dependencies, laid out as under /usr/share.
