@@ -152,7 +152,7 @@ func rehearse(r *run, p *history.Past, scripts []command.Script, from, to raft.I
 			missing++
 		}
 	}
-	if m, d := firstDifference(found); d != nil && !gainsSavepoints(p, found, m, d) {
+	if m, d := firstDifference(found); d != nil && !followsFromRenewal(p, found, m, d) {
 		expected := followsFromFinishing(m, d, &found.Deployed) || parksTimerAgain(r, d)
 		if r.steps[d.Index].haltedMigrations == 0 || !expected {
 			return fmt.Errorf("rehearse from %d to %d: %s at %d: %s %s", from, to, m.Name, d.Index, d.Kind, d.Error)
@@ -189,16 +189,17 @@ func firstDifference(found *history.Rehearsal) (method *history.Method, first *h
 	return method, first
 }
 
-// gainsSavepoints reports whether a difference is that of a call whose pcall kept its writes in the log. The
-// rehearsal runs it under the rules that a deploy would get.
-func gainsSavepoints(p *history.Past, found *history.Rehearsal, m *history.Method, d *history.Difference) bool {
-	const savepointsSince = 15
-	if !strings.HasSuffix(m.Name, ":attempt") || found.Version < savepointsSince {
+// followsFromRenewal reports whether a difference is that of a call that was logged under a script's old rules. The
+// rehearsal runs it under those that a deploy would get: pcall is a savepoint, and the object is strict.
+func followsFromRenewal(p *history.Past, found *history.Rehearsal, m *history.Method, d *history.Difference) bool {
+	const newRules = 15
+	refused := strings.Contains(d.Error, "expected integer, got string") || strings.Contains(d.Error, "tidy is private")
+	if found.Version < newRules || (!refused && !strings.HasSuffix(m.Name, ":attempt")) {
 		return false
 	}
 	then := must(p.At(context.Background(), uint64(d.Index)))
 	result := query(then, command.AppendListRules(nil))
-	return slices.ContainsFunc(must(command.DecodeRules(result.Values)), func(r command.Rules) bool { return r.Version < savepointsSince })
+	return slices.ContainsFunc(must(command.DecodeRules(result.Values)), func(r command.Rules) bool { return r.Version < newRules })
 }
 
 // followsFromFinishing reports whether a difference is to be expected once the rehearsed scripts have
