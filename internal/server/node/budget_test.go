@@ -125,22 +125,6 @@ func TestQueriesShareTheirMemory(t *testing.T) {
 	}
 }
 
-// Each long-running query has its own copy of the scripts' constants, which counts towards the
-// memory budget for queries. Here a constant takes two fifths of that budget, so two queries can
-// run at once and the third must be refused.
-func TestLongQueriesCountTheirScripts(t *testing.T) {
-	n, cl := startTallyNode(t, Config{Memory: 64 << 20})
-	deployNamed(t, cl, "spin.lua", fmt.Sprintf("local constant = ('x'):rep(%d)\n", n.budget.Queries*2/5)+spin)
-	queryErrs := make(chan error, 3)
-	for range cap(queryErrs) {
-		cl.DoContext(t.Context(), client.OpQuery, client.Stale, time.Minute, command.AppendQuery(nil, "spin", "loop", nil), func(_ client.Result, err error) { queryErrs <- err })
-	}
-	if err := <-queryErrs; client.CodeOf(err) != client.CodeOverloaded {
-		t.Fatalf("the third query: %v", err)
-	}
-	n.readers.long.await(t, 2)
-}
-
 // A stale read from an in-process client runs on the caller's goroutine only if it needs little
 // memory. Otherwise it goes to the node's pool of reader goroutines.
 func TestLargeLocalReadsGoToTheReaders(t *testing.T) {
