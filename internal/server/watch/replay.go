@@ -21,16 +21,16 @@ const (
 // replay returns a topic watch's initial result, which holds the retained events.
 func (w *Watch) replay(v *luafsm.Version) []byte {
 	index := uint64(v.Index())
-	var events []luafsm.Event
+	var first []luafsm.Event // the oldest event to replay, if there is one
 	complete := true
 	unit := "index"
 	newest := index
 	switch w.spec.Start {
 	case wire.WatchAfterIndex:
-		events, complete = v.EventsFrom(raft.Index(w.spec.After)+1, replayScanMax)
+		first, complete = v.EventsFrom(raft.Index(w.spec.After)+1, 1)
 	case wire.WatchAfterNumber:
 		unit, newest = "event", v.LastEvent()
-		events, complete = v.EventsAfter(w.spec.After, replayScanMax)
+		first, complete = v.EventsAfter(w.spec.After, 1)
 	}
 	if w.mode == wire.Linearizable && w.spec.After > newest { // the cursor is from another cluster, or from before a restore
 		text := fmt.Sprintf("there is no %s %d yet, the newest is %d", unit, w.spec.After, newest)
@@ -43,12 +43,27 @@ func (w *Watch) replay(v *luafsm.Version) []byte {
 	if !complete {
 		return expired(v, unit, w.spec.After)
 	}
-	r := wire.Replay{Live: len(events) < replayScanMax}
+	r := wire.Replay{Live: true}
+	if len(first) > 0 {
+		r = w.replayPage(v, first[0].Seq-1)
+	}
+	if r.Live {
+		r.Last = v.LastEvent()
+		if w.spec.Start == wire.WatchAfterNumber { // a lagging node may not have reached the client's position
+			r.Last = max(r.Last, w.spec.After)
+		}
+	}
+	return command.AppendOK(nil, index, wire.AppendReplay(nil, r))
+}
+
+// replayPage returns as many of the events after seq as fit in one response. It decodes no
+// others, since a subscriber that is far behind requests one page after another.
+func (w *Watch) replayPage(v *luafsm.Version, seq uint64) wire.Replay {
+	var r wire.Replay
 	bytes := 0
-	for _, e := range events {
-		if len(r.Events) == replayEventsMax || bytes > replayBytesMax {
-			r.Live = false
-			break
+	for e := range v.Events(seq) {
+		if len(r.Events) == replayEventsMax || bytes > replayBytesMax || e.Seq-seq > replayScanMax {
+			return r
 		}
 		r.Last = e.Seq
 		if w.spec.Topic != luafsm.TopicAll && w.spec.Topic != e.Topic {
@@ -63,13 +78,8 @@ func (w *Watch) replay(v *luafsm.Version) []byte {
 		r.Events = append(r.Events, wireEvent(e))
 		bytes += len(e.Values)
 	}
-	if r.Live {
-		r.Last = v.LastEvent()
-		if w.spec.Start == wire.WatchAfterNumber { // a lagging node may not have reached the client's position
-			r.Last = max(r.Last, w.spec.After)
-		}
-	}
-	return command.AppendOK(nil, index, wire.AppendReplay(nil, r))
+	r.Live = true
+	return r
 }
 
 // expired returns the error for a start position that precedes the retained events. The
