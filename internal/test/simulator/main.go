@@ -90,6 +90,10 @@ func main() {
 		fmt.Fprintf(os.Stderr, "%d of %d seeds failed\n", failed, *seeds)
 		os.Exit(1)
 	}
+	if err := total.enoughCalls(); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
 }
 
 // checkFlags rejects a command line that would run less than it says.

@@ -230,9 +230,11 @@ const (
 	// follows. It is ten times the longest election timeout.
 	leaderTime = 12 * time.Second
 	// effectsMin and faultsMin are the minimum numbers of applied calls and injected faults
-	// for a run to be meaningful.
+	// for a seed to be meaningful.
 	effectsMin = 20
 	faultsMin  = 5
+	// One seed of a run may have fewer than effectsMin, and one more in every starvedEvery.
+	starvedEvery = 100
 )
 
 // heal ends all faults and checks that the cluster recovers: it must elect a leader and
@@ -336,15 +338,27 @@ func (w *world) leaderAgain() {
 	w.fail(agreesAfterHeal, "no leader %s after the last fault", limit)
 }
 
-// enough checks that the run had enough applied calls and faults to be meaningful.
+// enough checks that the seed had enough faults to be meaningful. Too few calls are only counted:
+// harsh faults may starve a cluster that is not stuck, as its healing has shown.
 func (w *world) enough() {
 	s := &w.stats
 	if s.Effects < effectsMin {
-		w.fail(enoughHappens, "%d calls took effect in %s, at least %d should", s.Effects, w.Now, effectsMin)
+		s.Starved++
 	}
 	if n := s.faults(); n < faultsMin {
 		w.fail(enoughHappens, "%d faults were injected, at least %d should", n, faultsMin)
 	}
+}
+
+// enoughCalls checks that enough calls took effect in a run, whose totals are s.
+func (s *stats) enoughCalls() error {
+	switch {
+	case s.Effects < effectsMin:
+		return &failure{enoughHappens, fmt.Errorf("%d calls took effect, at least %d should", s.Effects, effectsMin)}
+	case s.Starved > 1+s.Seeds/starvedEvery:
+		return &failure{enoughHappens, fmt.Errorf("fewer than %d calls took effect in %d of %d seeds", effectsMin, s.Starved, s.Seeds)}
+	}
+	return nil
 }
 
 func (w *world) converge() {

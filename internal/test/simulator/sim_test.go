@@ -42,6 +42,9 @@ func TestSeeds(t *testing.T) {
 		return true
 	})
 	t.Logf("\n%v", &total)
+	if err := total.enoughCalls(); err != nil {
+		t.Error(err)
+	}
 	if missing := total.missing(); seeds >= seedsThorough && len(missing) > 0 {
 		t.Errorf("never happened in %d seeds: %s", seeds, strings.Join(missing, ", "))
 	}
@@ -79,6 +82,23 @@ func TestSameSeedGivesSameTrace(t *testing.T) {
 	}
 }
 
+// Harsh faults may starve a seed now and then, but not many of a run's seeds.
+func TestFewSeedsMayStarve(t *testing.T) {
+	for _, c := range []struct {
+		total stats
+		want  bool
+	}{
+		{stats{Seeds: 12, Effects: 5000, Starved: 1}, true},
+		{stats{Seeds: 12, Effects: 5000, Starved: 2}, false},
+		{stats{Seeds: 300, Effects: 5000, Starved: 4}, true},
+		{stats{Seeds: 1, Effects: 17, Starved: 1}, false},
+	} {
+		if err := c.total.enoughCalls(); (err == nil) != c.want {
+			t.Errorf("%d calls, and %d of %d seeds starved: got %v, want success %v", c.total.Effects, c.total.Starved, c.total.Seeds, err, c.want)
+		}
+	}
+}
+
 // A simulation proves nothing if it injects no faults or commits almost no calls. The simulator
 // must therefore report such a run as a failure.
 func TestTrivialRunsFail(t *testing.T) {
@@ -102,7 +122,13 @@ func TestTrivialRunsFail(t *testing.T) {
 			}
 			runs++
 			c.modify(&w.profile)
-			err := w.run()
+			_, err := end(w)
+			if err == nil {
+				err = w.stats.enoughCalls()
+			}
+			if c.wantMessage == "calls took effect" && w.stats.Starved != 1 {
+				t.Errorf("seed %d does not count as starved", seed)
+			}
 			var f *failure
 			if !errors.As(err, &f) || f.check != enoughHappens || !strings.Contains(err.Error(), c.wantMessage) {
 				t.Errorf("seed %d, of which is to be said that too few %s: %v", seed, c.wantMessage, err)

@@ -19,6 +19,7 @@ import (
 type stats struct {
 	Elections        int `done:"leaders elected"`
 	Effects          int `done:"calls that took effect"`
+	Starved          int `maybe:"seeds in which few calls took effect"`
 	Acknowledged     int `done:"calls acknowledged and checked"`
 	Reads            int `done:"linearizable reads checked"`
 	LeaseReads       int `done:"reads by lease checked, or by a round instead"`
