@@ -1,4 +1,4 @@
-"""Checks that a mirror keeps the form of a table, and that merged keys are reported. Prints "ok"."""
+"""Checks that a mirror keeps a table's form and finds its entries, and that merged keys are reported. Prints "ok"."""
 
 import logging
 import queue
@@ -20,6 +20,19 @@ with syncsh.LocalNode("forms.lua") as cluster, cluster.mirror("rows", "tables") 
         step("reset", "a", first)
         for key, value in changes:
             step("put", "a", key, value)
+
+    # get() takes Lua's keys, whatever the form, and finds nothing else.
+    for table in ["ann", "bob"], {1: "ann", 2: "bob", 9: "cy"}:
+        step("reset", "a", table)
+        assert [mirror.get("a", key) for key in (1, 2.0, 0, -1, 3, 1.5, "1", True)] == ["ann", "bob"] + [None] * 6
+    assert mirror.get() is mirror.value and mirror.get("a", 1, 1) is None
+    with cluster.live("rows", "all") as live:
+        assert live.get("a", 2) == "bob"
+    try:
+        live.get("a")
+        raise AssertionError("a closed live query was read")
+    except syncsh.SyncshError as e:
+        assert e.code == "closed"
 
     step("reset", "a", {True: "yes", 0: "zero"})
     step("put", "a", True, "still")
