@@ -168,6 +168,29 @@ func mustWrite(t *testing.T, c *Client) {
 	}
 }
 
+// An encoded result has the same values, and stays intact when the next arrives.
+func TestWatchEncodedResults(t *testing.T) {
+	n := startLiveNode(t)
+	c := dial(t, Config{Addrs: []string{n.addr}, Timeout: wiretest.Patience})
+	var events []WatchEvent
+	for e, err := range c.Watch(t.Context(), WatchOptions{Object: "o", Method: "get", Encoded: true}) {
+		if err != nil {
+			t.Fatal(err)
+		}
+		events = append(events, e)
+		if len(events) == 2 {
+			break
+		}
+		n.set("tan", "")
+	}
+	for i, colour := range []string{"red", "tan"} {
+		got, err := DecodeValues(events[i].Encoded)
+		if err != nil || !reflect.DeepEqual(got, []any{colour, "second"}) || events[i].Values != nil {
+			t.Errorf("got %+v, which decodes to %v, %v; want only the encoding of %s", events[i], got, err, colour)
+		}
+	}
+}
+
 // A live query must report an error while its query method fails, and recover afterwards. If the
 // live query is restarted and the node sends the same result again, the client must not signal a
 // change. If the object is dropped, the live query must fail with not_found.

@@ -48,6 +48,13 @@ func (u *Update) Text(encoding int, encode func(*Update) ([]byte, error)) ([]byt
 	return u.texts[encoding], nil
 }
 
+// CachedText returns what Text has cached, or nil.
+func (u *Update) CachedText(encoding int) []byte {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.texts[encoding]
+}
+
 // SizeOf returns the approximate size of updates on the wire.
 func SizeOf(updates []*Update) (bytes int) {
 	for _, u := range updates {

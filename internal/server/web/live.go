@@ -205,6 +205,12 @@ func (st *stream) result(u *watch.Update) ([]byte, error) {
 	if st.live.invalid != nil {
 		return st.failed(u.Index, st.live.invalid), nil
 	}
+	if st.a.server.node == nil {
+		u = st.a.server.relayed.share(st.spec.Object, st.spec.Method, u)
+	}
+	if text := u.CachedText(st.encoding()); text != nil {
+		return text, nil
+	}
 	res, err := command.ParseResult(u.Result)
 	if err == nil && !st.reshape(res) { // a guess would be cached in u for all subscribers
 		return nil, &client.Error{Code: client.CodeNoLeader, Message: "the query's annotations could not be read"}

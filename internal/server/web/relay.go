@@ -93,6 +93,7 @@ func (r *relay) watchOptions() client.WatchOptions {
 		Resume: spec.Start != wire.WatchNow, Heartbeat: time.Duration(spec.HeartbeatMs) * time.Millisecond,
 	}
 	if st.live != nil {
+		o.Encoded = true
 		o.Args, _ = client.DecodeValues(spec.Args) // nil if the arguments are invalid
 		o.OnDelay = func(why *client.Error) { r.queueUpdate(&watch.Update{Delay: why.Message}) }
 	} else {
@@ -262,7 +263,7 @@ func updateOf(e client.WatchEvent) *watch.Update {
 	case e.Err != nil:
 		u.Result = command.AppendError(nil, e.Index, e.Err.Code, e.Err.Message, e.Err.Traceback, e.Err.Value)
 	case e.Kind == client.WatchResult:
-		u.Result = command.AppendOK(nil, e.Index, encoded(e.Values...))
+		u.Result = command.AppendOK(nil, e.Index, e.Encoded)
 	case e.Kind == client.WatchEmitted:
 		u.Event = &wire.Event{Index: e.Index, Seq: e.Event.Seq, Object: e.Event.Object, Topic: e.Event.Topic, Values: encoded(e.Event.Values...)}
 	}
