@@ -31,9 +31,8 @@ on another, provided that the entries already written are unchanged; otherwise i
 exits with 1.
 
 JSON Lines has one line {"$key":...,"$value":...} per entry, from which 'syncsh
-import' reproduces the data exactly. CSV is for spreadsheets: it has a column for
-the key and one for each field, loses types, and puts an apostrophe before text
-that would run as a formula. 'syncsh import --apostrophes strip' removes it.`,
+import' reproduces the data exactly. CSV is for spreadsheets: it loses types, and
+puts an apostrophe before text that would run as a formula.`,
 		Example: `  syncsh export kv.data >data.jsonl
   syncsh export 'shop.orders["2026"]' --format csv >orders.csv`,
 		Args: cobra.ExactArgs(1),

@@ -18,11 +18,7 @@ func newMemberCommand() *cobra.Command {
 no "add": a node started with --join and an empty data directory joins as a
 learner, which replicates the log and serves clients but does not vote.
 
-The autopilot promotes a learner automatically in three cases:
-
-  - the learner has the same name as a voter that is down
-  - a voter has been down for longer than the 'dead_after' setting
-  - the cluster has fewer voters than the 'voters' setting
+The autopilot normally promotes learners for you; see docs/OPERATIONS.md.
 
 Repeating a change that has already completed is not an error. Specify a removed
 member by its id, though: the cluster does not remember its name.`,
