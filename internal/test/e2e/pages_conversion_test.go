@@ -43,3 +43,44 @@ func TestMigrationsPageUndoAcrossConversion(t *testing.T) {
 		t.Errorf("after the undo, the wallets hold %s cents, want %s", got, want)
 	}
 }
+
+// The page's timer for string keys converts every row. An undo then brings deleted rows back, unless they would need
+// another batch.
+func TestMigrationsPageStringKeys(t *testing.T) {
+	t.Parallel()
+	_, section, _ := strings.Cut(mustReadFile(t, "../../../docs/MIGRATIONS.md"), "### Keys that are not integers")
+	_, convert, _ := strings.Cut(section, "```lua\n")
+	convert, _, _ = strings.Cut(convert, "```")
+	c := newCluster(t, 1)
+	c.env = []string{"SYNCSH_CONNECT=" + c.connect()}
+	c.startAll()
+	c.awaitHealthy(1)
+	deploy := func(source string) {
+		file := filepath.Join(c.dir, "wallets.lua")
+		noError(t, os.WriteFile(file, []byte(source), 0o600))
+		c.syncsh("deploy", file)
+	}
+
+	deploy(`local Wallets = object "wallets"
+function Wallets:init() self.rows = {} end`)
+	c.syncsh("exec", `for i = 1, 1700 do wallets.rows["k" .. i] = {euros = 1.5} end`)
+	large := c.syncsh("exec", `for i = 1, 500 do wallets.rows["k" .. i] = nil end return index()`)
+	small := c.syncsh("exec", `for i = 501, 550 do wallets.rows["k" .. i] = nil end return index()`)
+	deploy(`local Wallets = object("wallets", {version = 2})
+function Wallets:init() self.rows = {} end
+function Wallets:migrate() after(0, "convert") end
+local function cents_of(row) return row.euros * 100 end
+local function set_cents(row, cents) row.cents, row.euros = cents, nil end
+` + convert)
+	c.await("the end of the timer", func() bool { return !strings.Contains(c.syncsh("timers"), "convert") })
+
+	out, err := c.command("undo", large, "--yes", "--data", c.nodes[0].data).CombinedOutput()
+	if err == nil || !strings.Contains(string(out), "timer") {
+		t.Fatalf("an undo that needs another batch printed %q (%v), want a refusal that names the timer", out, err)
+	}
+	c.syncsh("undo", small, "--yes", "--data", c.nodes[0].data)
+	const total = "local sum = 0 for _, row in pairs(wallets.rows) do sum = sum + row.cents end return sum"
+	if got, want := c.syncsh("exec", "--read-only", total), "180000"; got != want {
+		t.Errorf("after the undo, the wallets hold %s cents, want %s", got, want)
+	}
+}
