@@ -51,7 +51,9 @@ var sharedFlags = []struct {
 var sharedNotes = []struct{ title, text string }{
 	{"Times", aboutMoments},
 	{"Replays", aboutPast},
+	{"Inspecting", besideNode},
 	{"Generating", strings.TrimSpace(fromFiles)},
+	{"Classes", aboutClasses},
 }
 
 // commandReference returns an index of the commands, and then the help of each, as Markdown.

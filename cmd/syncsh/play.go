@@ -28,8 +28,7 @@ func newPlay() *cobra.Command {
 		Short: "Explore a simulated cluster in the browser",
 		Long: `Runs a cluster in slow motion on a web page. Type calls and watch their messages,
 power off a node, partition the network, or edit and deploy an object. The nodes
-run the real code in a simulation inside this process, and nothing is saved.
-The page suggests experiments, and docs/PLAY.md explains what it shows.
+are simulated inside this process, and nothing is saved. See docs/PLAY.md.
 
 Opens the page in your browser and prints its URL, which contains a secret. The
 page is reachable only from this host, and code typed there has no access to the
