@@ -47,7 +47,6 @@ func TestMigrationsPageUndoAcrossConversion(t *testing.T) {
 // The page's timer for string keys converts every row. An undo then brings deleted rows back, unless they would need
 // another batch.
 func TestMigrationsPageStringKeys(t *testing.T) {
-	t.Parallel()
 	_, section, _ := strings.Cut(mustReadFile(t, "../../../docs/MIGRATIONS.md"), "### Keys that are not integers")
 	_, convert, _ := strings.Cut(section, "```lua\n")
 	convert, _, _ = strings.Cut(convert, "```")
