@@ -6,4 +6,5 @@
 // of its value.
 //
 // Start with value.go for the encoding, format.go for text on one line, and pretty.go for terminals.
+// view.go lets large tables be printed without decoding them.
 package luatext

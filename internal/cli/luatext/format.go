@@ -9,7 +9,6 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
-	"github.com/syncsh/syncsh/internal/cli/luatable"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/lualib"
@@ -37,6 +36,9 @@ func Format(v lua.LValue) string {
 // FormatWhole is like Format, but fails if v is too large or ctx is done.
 func FormatWhole(ctx context.Context, v lua.LValue) (string, error) {
 	f := formatter{bytesMax: math.MaxInt, guard: TextGuard(ctx, v)}
+	if view, ok := v.(View); ok {
+		f.Grow(view.textBytes())
+	}
 	f.value(v, nil)
 	return f.String(), f.err
 }
@@ -85,6 +87,8 @@ func (f *formatter) value(v lua.LValue, outer []*lua.LTable) {
 		f.WriteString(lualib.StringLiteral(string(v)))
 	case *lua.LTable:
 		f.table(v, outer)
+	case View:
+		f.entries(v, outer)
 	case *lua.LUserData:
 		f.WriteString(UserdataText(v))
 	case *lua.LFunction:
@@ -100,22 +104,21 @@ func (f *formatter) table(t *lua.LTable, outer []*lua.LTable) {
 		f.cycles++
 		return
 	}
-	outer = append(outer, t)
-	n, keys := TableKeys(t)
+	f.entries(t, append(outer, t))
+}
+
+func (f *formatter) entries(table lua.LValue, outer []*lua.LTable) {
 	sep := "{"
-	for i := 1; i <= n && !f.full(); i++ {
-		f.WriteString(sep)
-		f.value(luatable.Item(t, i), outer)
-		sep = ", "
-	}
-	for _, k := range keys {
+	for e := range Entries(table) {
 		if f.full() {
 			return
 		}
 		f.WriteString(sep)
-		f.key(k, outer)
-		f.WriteString(" = ")
-		f.value(luatable.Get(t, k), outer)
+		if !e.InSequence {
+			f.key(e.Key, outer)
+			f.WriteString(" = ")
+		}
+		f.value(e.Value, outer)
 		sep = ", "
 	}
 	f.WriteString(strings.TrimSuffix(sep, ", ") + "}")

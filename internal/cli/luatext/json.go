@@ -10,7 +10,6 @@ import (
 	lua "github.com/yuin/gopher-lua"
 
 	"github.com/syncsh/syncsh/client"
-	"github.com/syncsh/syncsh/internal/api"
 	"github.com/syncsh/syncsh/internal/jsonvalue"
 )
 
@@ -27,26 +26,29 @@ func JSON(ctx context.Context, v lua.LValue) (string, error) {
 // ResultsJSON encodes the results of a call as one JSON value: null for no results, the
 // value itself for one, and an array for several.
 func ResultsJSON(ctx context.Context, values []lua.LValue) (string, error) {
-	list := make([]json.RawMessage, len(values))
+	switch len(values) {
+	case 0:
+		return "null", nil
+	case 1:
+		b, err := plainValue(ctx, values[0])
+		return string(b), err
+	}
+	list := make([]string, len(values))
 	for i, v := range values {
-		var err error
-		if list[i], err = plainValue(ctx, v); err != nil {
+		b, err := plainValue(ctx, v)
+		if err != nil {
 			return "", err
 		}
+		list[i] = string(b)
 	}
-	var all any
-	if len(list) == 1 {
-		all = list[0]
-	} else if len(list) > 1 {
-		all = list
-	}
-	var b strings.Builder
-	err := api.WriteJSON(&b, all)
-	return strings.TrimSuffix(b.String(), "\n"), err
+	return "[" + strings.Join(list, ",") + "]", nil
 }
 
 // plainValue encodes a Lua value as JSON by the rules of package jsonvalue.
 func plainValue(ctx context.Context, v lua.LValue) (json.RawMessage, error) {
+	if view, ok := v.(View); ok {
+		return jsonvalue.Append(make([]byte, 0, view.textBytes()), view)
+	}
 	b, err := jsonData(ctx, v)
 	if err != nil {
 		return nil, err

@@ -350,15 +350,11 @@ func (w *Printer) cell(v lua.LValue) tty.Cell {
 // than the terminal and force is false, it prints nothing and returns false.
 func (w *Printer) columns(rows [][]tty.Cell, force bool) bool {
 	StyleHeading(rows)
-	rows = tty.Align(rows)
-	total := 0
-	for _, c := range rows[0] {
-		total += tty.Width(c.Text)
-	}
-	if total > w.Width && !force {
+	aligned := tty.Align(rows)
+	if aligned.Width() > w.Width && !force {
 		return false
 	}
-	for _, r := range rows {
+	for r := range aligned.Rows() {
 		w.line(tty.Line(r, 0, w.Colours))
 	}
 	return true

@@ -49,8 +49,12 @@ func (s *Session) CallParsed(ctx context.Context, known *command.Description, na
 				args[i] = n
 			}
 		}
-		p := s.proxyOf(name)
-		results, err := Call(t.thread, s.method(t.thread, proxyIn(p), method), append([]lua.LValue{p}, args...)...)
+		convert := views
+		if s.conf.Pretty != nil { // its layouts require Lua tables
+			convert = values
+		}
+		invoke := s.lua.NewFunction(func(l *lua.LState) int { return s.invokeWith(l, name, method, convert) })
+		results, err := Call(t.thread, invoke, append([]lua.LValue{s.proxyOf(name)}, args...)...)
 		if err != nil {
 			return err
 		}
@@ -59,4 +63,16 @@ func (s *Session) CallParsed(ctx context.Context, known *command.Description, na
 		}
 		return s.printResults(results)
 	})
+}
+
+// views is like values, for results that are only printed.
+func views(r command.Result, err error) ([]lua.LValue, error) {
+	if err != nil {
+		return nil, err
+	}
+	v, err := luatext.ViewValues(r.Values)
+	if err != nil {
+		return nil, fmt.Errorf("invalid response from the cluster: %w", err)
+	}
+	return v, nil
 }

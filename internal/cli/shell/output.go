@@ -41,7 +41,8 @@ func (s *Session) writeText(text string) { io.WriteString(s, text) } // there is
 
 // printLine writes a line, letting other tasks run if the write blocks.
 func (s *Session) printLine(line string) error {
-	_, err := io.WriteString(s.stdout, line+"\n")
+	b := append(make([]byte, 0, len(line)+1), line...) // one copy, since it may be a large result
+	_, err := s.stdout.Write(append(b, '\n'))
 	return err
 }
 

@@ -72,7 +72,7 @@ func streamTable(out *bufio.Writer, c *scan.Cursor, path command.Path, page comm
 			}
 			return streamTable(out, c, path.With(e.Key), inner)
 		}
-		v, err := luatext.Decode(e.Value)
+		v, err := luatext.ViewValue(e.Value)
 		if err == nil {
 			_, err = out.WriteString(luatext.Format(v))
 		}

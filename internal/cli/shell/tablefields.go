@@ -5,7 +5,6 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
-	"github.com/syncsh/syncsh/internal/cli/luatable"
 	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/cli/records"
 	"github.com/syncsh/syncsh/internal/lua/luatoken"
@@ -25,11 +24,7 @@ func (c column) heading() lua.LValue {
 // in returns the column's value in a record, or nil.
 func (c column) in(record lua.LValue) lua.LValue {
 	for _, key := range c {
-		t, ok := record.(*lua.LTable)
-		if !ok {
-			return lua.LNil
-		}
-		record = luatable.Get(t, key)
+		record = luatext.Get(record, key)
 	}
 	return record
 }

@@ -20,8 +20,8 @@ type row struct{ key, value lua.LValue }
 // A listing holds the rows that .table has read from a table, a table in the state, or a range.
 type listing struct {
 	rows  []row
-	total int         // the number of rows in the source, or uncounted
-	table *lua.LTable // the source, unless the rows are those of a range, a list of pairs or a search
+	total int        // the number of rows in the source, or uncounted
+	table lua.LValue // the source, unless the rows are those of a range, a list of pairs or a search
 
 	warnings []string // of a search
 
@@ -42,7 +42,6 @@ func (list listing) whole(l *lua.LState) (listing, error) {
 
 // listValue lists the value of an expression other than a range.
 func (s *Session) listValue(v lua.LValue, chosen selection) (listing, error) {
-	t, isTable := v.(*lua.LTable)
 	switch f := fieldIn(v); {
 	case f != nil:
 		return s.listField(f, chosen)
@@ -50,10 +49,10 @@ func (s *Session) listValue(v lua.LValue, chosen selection) (listing, error) {
 		return listing{}, &clierr.UsageError{Text: ".table requires one of the object's tables, such as '.table kv.data'"}
 	case v == lua.LNil:
 		return listing{}, &clierr.UsageError{Text: ".table requires a table, not nil"}
-	case !isTable:
+	case v.Type() != lua.LTTable:
 		return listing{}, &clierr.UsageError{Text: ".table requires a table, not " + luastd.WithArticle(luatext.TypeName(v))}
 	}
-	return listTable(t, chosen), nil
+	return listTable(v, chosen), nil
 }
 
 // listField lists the first page of a large table in the state.
@@ -67,29 +66,34 @@ func (s *Session) listField(f *field, chosen selection) (listing, error) {
 	list := listTable(first, chosen)
 	list.total = max(list.total, sizes[first])
 	list.readAll = func(l *lua.LState) (listing, error) {
-		v, err := s.read(l, f.object, f.keys...)
+		t, err := s.viewField(l, f)
 		if err != nil {
 			return listing{}, err
-		}
-		t, ok := v.(*lua.LTable)
-		if !ok {
-			return listing{}, &command.Error{Code: command.CodeNotFound, Message: "the table no longer exists"}
 		}
 		return listTable(t, chosen), nil
 	}
 	return list, nil
 }
 
+// viewField reads a large table in the state anew, and returns it as a luatext.View.
+func (s *Session) viewField(l *lua.LState, f *field) (lua.LValue, error) {
+	b, err := s.source(l).Read(f.object, luatext.EncodePath(f.keys))
+	if err != nil {
+		return nil, err
+	}
+	t, err := luatext.ViewValue(b)
+	if err == nil && t.Type() != lua.LTTable {
+		return nil, &command.Error{Code: command.CodeNotFound, Message: "the table no longer exists"}
+	}
+	return t, err
+}
+
 // listTable lists a table in the order in which it is printed. If the selection asks for the fields of
 // records, each pair in a list of pairs supplies the key and the value of its row.
-func listTable(t *lua.LTable, chosen selection) listing {
+func listTable(t lua.LValue, chosen selection) listing {
 	var rows []row
-	length, others := luatext.TableKeys(t)
-	for i := 1; i <= length; i++ {
-		rows = append(rows, row{lua.LNumber(i), luatable.Item(t, i)})
-	}
-	for _, key := range others {
-		rows = append(rows, row{key, luatable.Get(t, key)})
+	for e := range luatext.Entries(t) {
+		rows = append(rows, row{e.Key, e.Value})
 	}
 	list := listing{rows: rows, total: len(rows), table: t}
 	if pairs := list.asPairs(); pairs != nil && chosen.wantsRecords() {
@@ -101,15 +105,14 @@ func listTable(t *lua.LTable, chosen selection) listing {
 // asPairs returns the rows of a list of {key, value}, as kv:range returns it. It returns nil for any other source.
 func (list listing) asPairs() (pairs []row) {
 	for i, r := range list.rows {
-		pair, ok := r.value.(*lua.LTable)
-		if !ok || r.key != lua.LNumber(i+1) || luatable.Size(pair) != 2 {
+		if r.key != lua.LNumber(i+1) {
 			return nil
 		}
-		key, value := luatable.Item(pair, 1), luatable.Item(pair, 2)
-		if !luastd.Ordered(key) || value == lua.LNil {
+		pair := slices.Collect(luatext.Entries(r.value))
+		if len(pair) != 2 || !pair[1].InSequence || !luastd.Ordered(pair[0].Value) {
 			return nil
 		}
-		pairs = append(pairs, row{key, value})
+		pairs = append(pairs, row{pair[0].Value, pair[1].Value})
 	}
 	return pairs
 }
@@ -121,11 +124,11 @@ func (list listing) hidesRecords() bool {
 }
 
 // value returns the rows with the selected fields, in the form of their source. A range, whose order
-// matters, becomes a list of pairs.
+// matters, becomes a list of pairs. The source must not be a luatext.View.
 func (list listing) value(chosen selection) *lua.LTable {
 	out := &lua.LTable{Metatable: lua.LNil}
-	if list.table != nil {
-		luatext.SetForm(out, luatext.FormOf(list.table))
+	if source, ok := list.table.(*lua.LTable); ok {
+		luatext.SetForm(out, luatext.FormOf(source))
 		for _, r := range list.rows {
 			luatable.Set(out, r.key, chosen.project(r.value))
 		}

@@ -257,7 +257,7 @@ func (l *Layout) table(rows [][]tty.Cell) (lines []string) {
 	for _, row := range rows {
 		clean(row)
 	}
-	for _, row := range tty.Align(rows) {
+	for row := range tty.Align(rows).Rows() {
 		lines = append(lines, l.line(row...))
 	}
 	return lines
