@@ -10,6 +10,8 @@ func TestGuard(t *testing.T) {
 	for in, want := range map[string]string{
 		"größe\t語 \ufffd\n":               "größe\t語 \ufffd\n",
 		"\x1b]0;title\a\x1b[2J\r\x7f":     `\027]0;title\007\027[2J\013\127`,
+		"a\u202eb\u2066":                  `a\226\128\174b\226\129\166`,
+		"\u05e9\u200f\u200c\u200d":        "\u05e9\u200f\u200c\u200d",
 		"\u009b2J \x9b2J":                 `\194\1552J \1552J`,
 		"\x1b[8m\x1b[1;08m\x1b[38;5;1;8m": `\027[8m\027[1;08m\027[38;5;1;8m`,
 		"\x1b[38;5;8m\x1b[48;2;8;8;8m":    "\x1b[38;5;8m\x1b[48;2;8;8;8m",
