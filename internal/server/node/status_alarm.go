@@ -33,16 +33,26 @@ var conditions = []struct {
 	{wire.AlarmMemberUnreachable, (*loop).unreachableMembers},
 	{wire.AlarmMembersLost, (*loop).lostMembers},
 	{wire.AlarmMemoryLow, (*loop).lowMemory},
-	{wire.AlarmMigrationHalted, (*loop).haltedMigrations},
-	{wire.AlarmSchemaSuspended, (*loop).suspendedSchemas},
-	{wire.AlarmStateQuota, (*loop).nearQuota},
-	{wire.AlarmTimerFailed, (*loop).stuckTimers},
+	{wire.AlarmMigrationHalted, onceReady((*loop).haltedMigrations)},
+	{wire.AlarmSchemaSuspended, onceReady((*loop).suspendedSchemas)},
+	{wire.AlarmStateQuota, onceReady((*loop).nearQuota)},
+	{wire.AlarmTimerFailed, onceReady((*loop).stuckTimers)},
 	{wire.AlarmTooManyClients, (*loop).refusingClients},
 }
 
 func (l *loop) checkConditions() {
 	for _, c := range conditions {
 		l.updateAlarm(c.alarm, c.check(l))
+	}
+}
+
+// onceReady delays a check of the state until the node has caught up, since a replay passes through states that have ended.
+func onceReady(check func(*loop) string) func(*loop) string {
+	return func(l *loop) string {
+		if !l.isReady {
+			return ""
+		}
+		return check(l)
 	}
 }
 

@@ -74,6 +74,29 @@ func TestStatusRightAfterReplay(t *testing.T) {
 	})
 }
 
+// While a node replays its log, it passes through states that have ended. They must raise no alarm.
+func TestReplayRaisesNoAlarm(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		n := startNode(t, Config{Name: "n1", Single: true})
+		t.Cleanup(n.Kill)
+		await(t, n)
+		for _, want := range []int{0, 3} {
+			statuses := make(chan wire.NodeStatus, 1)
+			n.inbox.do(func(l *loop) {
+				applied := l.replica.Applied()
+				applied.Halted, applied.StuckTimers, applied.Suspended = 1, 1, "shop.lua"
+				l.replica.Done(replica.Done{Applied: applied})
+				l.isReady = want > 0
+				statuses <- l.status()
+				l.isReady = true
+			})
+			if s := <-statuses; len(s.Alarms) != want {
+				t.Errorf("ready %v: got the alarms %v, want %d", want > 0, s.Alarms, want)
+			}
+		}
+	})
+}
+
 // awaitAlarm waits until the client's node reports an alarm of the given kind, and returns the
 // node's status. If wantRaised is false, it waits until that alarm is gone instead.
 func awaitAlarm(t *testing.T, cl *client.Client, kind string, wantRaised bool) (s *client.NodeStatus) {
