@@ -2,7 +2,6 @@ package generate
 
 import (
 	"bytes"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -21,7 +20,7 @@ var withoutPunctuation = strings.NewReplacer("_", "", "-", "", ".", "")
 func foldName(name string) string { return strings.ToLower(withoutPunctuation.Replace(name)) }
 
 // typeNamesOf returns the names of the classes and aliases among schemas.
-func typeNamesOf(schemas map[string]Schema) typeNames {
+func typeNamesOf(schemas map[string]any) typeNames {
 	names := typeNames{}
 	for name := range schemas {
 		if components[name] == nil {
@@ -40,7 +39,7 @@ func (names typeNames) avoid(name string) string {
 }
 
 // marshal renames the built-in components that collide with a class or alias, and returns the document as JSON.
-func (doc document) marshal() ([]byte, error) {
+func (doc *document) marshal() ([]byte, error) {
 	taken := typeNamesOf(doc.Components["schemas"])
 	references := map[string]string{} // from old to new
 	for _, kind := range []string{"schemas", "responses", "parameters"} {
@@ -56,7 +55,7 @@ func (doc document) marshal() ([]byte, error) {
 	}
 	// Documents share their fixed operations, so the references change only in the text. A string
 	// can't contain one, because its quotes would be escaped.
-	text, err := json.Marshal(doc)
+	text, err := doc.text()
 	for old, renamed := range references {
 		text = bytes.ReplaceAll(text, []byte(old), []byte(renamed))
 	}
