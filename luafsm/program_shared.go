@@ -1,6 +1,8 @@
 package luafsm
 
 import (
+	"maps"
+	"slices"
 	"sync"
 
 	"github.com/syncsh/syncsh/luafsm/state"
@@ -13,20 +15,31 @@ type sharedProgram struct {
 	loaded *program
 	err    error
 	bytes  int // that the scripts allocated while they were loaded
+
+	// The names of the definitions, sorted: those that have methods of their own, and the instances.
+	prototypes, declared []string
+}
+
+func (s *sharedProgram) load(c *code, lim limits) {
+	s.loaded, s.err = reload(state.NewStore(), &lim, nil, c)
+	if s.err != nil {
+		return
+	}
+	s.bytes = s.loaded.x.given.bytes - s.loaded.x.bytes
+	for _, name := range slices.Sorted(maps.Keys(s.loaded.defs)) {
+		if s.loaded.defs[name].prototype == "" {
+			s.prototypes = append(s.prototypes, name)
+		} else {
+			s.declared = append(s.declared, name)
+		}
+	}
 }
 
 // forQueries returns a program for one Querier. Only its stacks, its decoded functions and the
 // store for its new tables are its own.
 func (c *code) forQueries(lim *limits) (*program, error) {
 	shared := &c.queried
-	shared.once.Do(func() {
-		own := *lim
-		shared.loaded, shared.err = reload(state.NewStore(), &own, nil, c)
-		if shared.err == nil {
-			x := shared.loaded.x
-			shared.bytes = x.given.bytes - x.bytes
-		}
-	})
+	shared.once.Do(func() { shared.load(c, *lim) })
 	if shared.err != nil {
 		return nil, shared.err
 	}

@@ -45,15 +45,18 @@ func ScriptList(d *command.Description, rules []command.Rules) []ScriptEntry {
 			strict[p.Object] = &p.Strict
 		}
 	}
+	objects := map[string][]ObjectEntry{} // by script
+	methods := map[string][]string{}      // by prototype, whose instances share them
+	for _, o := range d.Objects {
+		prototype := cmp.Or(o.Prototype, o.Name)
+		if methods[prototype] == nil {
+			methods[prototype] = o.MethodNames()
+		}
+		objects[o.Script] = append(objects[o.Script], ObjectEntry{o.Name, o.Version, methods[prototype], strict[prototype]})
+	}
 	out := []ScriptEntry{}
 	for _, sc := range d.Scripts {
-		e := ScriptEntry{Name: sc.Name, Bytes: len(sc.Source), Objects: []ObjectEntry{}, Hash: sc.Hash()}
-		for _, o := range d.Objects {
-			if o.Script == sc.Name {
-				e.Objects = append(e.Objects, ObjectEntry{o.Name, o.Version, o.MethodNames(), strict[cmp.Or(o.Prototype, o.Name)]})
-			}
-		}
-		out = append(out, e)
+		out = append(out, ScriptEntry{Name: sc.Name, Bytes: len(sc.Source), Objects: append([]ObjectEntry{}, objects[sc.Name]...), Hash: sc.Hash()})
 	}
 	return out
 }

@@ -100,7 +100,9 @@ func TestReshapeAvoidsStaleReads(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		<-modes
+		for len(modes) > 0 {
+			<-modes
+		}
 		index := d.confirmed.Swap(0) // as if the call had come after the description
 		j := &job{mode: request, d: d, method: "inc", by: time.Now().Add(patience)}
 		a.reshape(t.Context(), j, client.Result{Index: index, Values: empty})
