@@ -37,8 +37,7 @@ func (s *Session) CallParsed(ctx context.Context, known *command.Description, na
 		if err != nil {
 			return err
 		}
-		signatures := signature.Read(about)
-		declared, types := signatures.Of(name, m), signatures.Types
+		declared, types := signature.ParamsOf(about, name, m)
 		for i, word := range words {
 			param := declared.Param(i)
 			omitted := args[i] == lua.LNil && param.Optional
