@@ -113,6 +113,7 @@ func FuzzParse(f *testing.F) {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
+		checkLikeEncodingJSON(t, []byte(text))
 		v, err := Parse([]byte(text))
 		if err != nil {
 			return

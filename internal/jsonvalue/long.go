@@ -9,9 +9,12 @@ import (
 // A Long holds the digits of an integer of at least 2^53, which a Lua number may not represent exactly.
 type Long string
 
-// ParseLong is like Parse, but returns such integers as Long, so that the caller can keep some of
+// ParseLong is like ParseDocument, but returns such integers as Long, so that the caller can keep some of
 // them as strings. The caller must pass the value to ResolveLong afterwards. The keys of a $map are never Long.
-func ParseLong(text []byte) (any, error) { return parser{keepsLong: true}.parse(text) }
+// Any string of the value keeps a copy of the whole text in memory.
+func ParseLong(text []byte) (Document, error) {
+	return parser{keepsLong: true, shares: true}.parse(text)
+}
 
 // isLong reports whether n, whose nearest float is f, is a Long.
 func isLong(n json.Number, f float64) bool {
@@ -37,10 +40,14 @@ func ResolveLong(v any) (resolved any, err error) {
 	return v, nil
 }
 
-func resolveValues[K comparable](m map[K]any) (err error) {
+func resolveValues[K comparable](m map[K]any) error {
 	for k, v := range m {
-		if m[k], err = ResolveLong(v); err != nil {
+		resolved, err := ResolveLong(v)
+		if err != nil {
 			return err
+		}
+		if _, isLong := v.(Long); isLong {
+			m[k] = resolved
 		}
 	}
 	return nil

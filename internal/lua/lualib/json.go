@@ -126,22 +126,34 @@ const jsonKeyBytes = 48
 // rejects invalid UTF-8, unpaired surrogates, numbers that overflow a float64, duplicate
 // keys and nesting deeper than 100. Syntax errors include the zero-based byte offset.
 func ParseJSON(m Meter, s string, h Handler) error {
-	p := jsonParser{meter: m, s: s, h: h}
+	p := jsonParser{meter: m, s: s, h: h, depthMax: jsonDepthMax}
 	return p.parse()
 }
 
 // ParseExactJSON is like ParseJSON, but rejects integers that a float64 cannot hold exactly
 // and skips a leading byte order mark.
 func ParseExactJSON(m Meter, s string, h Handler) error {
-	p := jsonParser{meter: m, s: s, h: h, exact: true}
+	p := jsonParser{meter: m, s: s, h: h, depthMax: jsonDepthMax, exact: true}
 	return p.parse()
 }
 
 // ParseLenientJSON is like ParseExactJSON, but allows duplicate keys and a depth of 128.
 func ParseLenientJSON(m Meter, s string, h Handler) error {
-	p := jsonParser{meter: m, s: s, h: h, exact: true, lenient: true}
+	p := jsonParser{meter: m, s: s, h: h, depthMax: lenientDepthMax, exact: true, lenient: true}
 	return p.parse()
 }
+
+// ScanJSON is like ParseJSON, for callers outside a script. It charges nothing and allows duplicate keys.
+// It passes the text of each number to numeral, instead of calling h.Number. Strings may share memory with s.
+func ScanJSON(s string, depthMax int, h Handler, numeral func(string) error) error {
+	p := jsonParser{meter: unmetered{}, s: s, h: h, numeral: numeral, depthMax: depthMax, lenient: true, shares: true}
+	return p.parse()
+}
+
+type unmetered struct{}
+
+func (unmetered) Steps(int) error { return nil }
+func (unmetered) Bytes(int) error { return nil }
 
 func (p *jsonParser) parse() error {
 	m, s := p.meter, p.s
@@ -168,12 +180,19 @@ type jsonParser struct {
 	h     Handler
 	open  []jsonKeys
 
-	exact, lenient bool
+	depthMax int
+	exact    bool               // rejects integers that would be rounded
+	lenient  bool               // allows duplicate keys
+	shares   bool               // returns strings without copying them
+	numeral  func(string) error // if not nil, replaces h.Number
 }
 
 // jsonKeys is the set of keys seen in an open object, or nil for an array. It is never
 // iterated, so map order cannot matter.
 type jsonKeys map[string]struct{}
+
+// uncheckedKeys stands for every object of a lenient parser, and stays empty.
+var uncheckedKeys = jsonKeys{}
 
 func (p *jsonParser) fail(at int, what string) error {
 	return Error("JSON at byte " + strconv.Itoa(at) + ": " + what)
@@ -263,13 +282,15 @@ func (p *jsonParser) key(keys jsonKeys) error {
 	if err != nil {
 		return err
 	}
-	if _, twice := keys[k]; twice && !p.lenient {
+	if _, twice := keys[k]; twice {
 		return p.fail(at, "key occurs twice")
 	}
 	if err := p.meter.Bytes(jsonKeyBytes); err != nil {
 		return err
 	}
-	keys[k] = struct{}{}
+	if !p.lenient {
+		keys[k] = struct{}{}
+	}
 	if p.peek() != ':' {
 		return p.fail(p.i, "':' expected")
 	}
@@ -281,6 +302,8 @@ func (p *jsonParser) value() (opened bool, err error) {
 	switch c := p.peek(); {
 	case c == '[':
 		return true, p.push(nil)
+	case c == '{' && p.lenient:
+		return true, p.push(uncheckedKeys)
 	case c == '{':
 		return true, p.push(jsonKeys{})
 	case c == '"':
@@ -302,7 +325,7 @@ func (p *jsonParser) value() (opened bool, err error) {
 }
 
 func (p *jsonParser) push(l jsonKeys) error {
-	if (len(p.open) == jsonDepthMax && !p.lenient) || len(p.open) == lenientDepthMax {
+	if len(p.open) == p.depthMax {
 		return p.fail(p.i, "nested too deep")
 	}
 	p.i++
@@ -336,6 +359,9 @@ func (p *jsonParser) number() error {
 		return p.fail(at, "malformed number")
 	}
 	p.i = end
+	if p.numeral != nil {
+		return p.numeral(p.s[at:end])
+	}
 	if err := p.meter.Steps((end-at)/plainBytesPerStep + DecimalSteps(p.s[at:end])); err != nil {
 		return err
 	}
@@ -383,10 +409,13 @@ func (p *jsonParser) text() (string, error) {
 	if !utf8.ValidString(raw) {
 		return "", p.fail(from, "string is not valid UTF-8")
 	}
-	if !escaped {
-		return string([]byte(raw)), nil
+	switch {
+	case escaped:
+		return p.unescape(raw, from)
+	case p.shares:
+		return raw, nil
 	}
-	return p.unescape(raw, from)
+	return string([]byte(raw)), nil
 }
 
 // unescape decodes the escapes in raw. The from argument is the offset of raw in the input.
