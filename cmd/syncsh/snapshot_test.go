@@ -34,7 +34,7 @@ func TestCopyOfAnUndecidedNode(t *testing.T) {
 	respond := func(r wire.Request) []byte {
 		switch r.Op {
 		case wire.OpQuery:
-			return command.AppendPageHead(nil, 0, 0, false, false, 0)
+			return command.AppendPageHead(nil, 0, 0, false, false, false, 0)
 		case wire.OpBackup:
 			if read, _ := wire.DecodeBackupRead(r.Payload); read.Backup != 0 {
 				return wire.AppendBackupPart(nil, snapshot[read.Offset:])

@@ -1,0 +1,164 @@
+package state
+
+import (
+	"github.com/syncsh/syncsh/internal/codec"
+	lua "github.com/yuin/gopher-lua"
+)
+
+// omissionFieldsMax is the number of fields above which a row is encoded whole. It bounds the work that adds
+// nothing to the encoding.
+const omissionFieldsMax = 128
+
+// A RowEncoder encodes the values of a table, one after another. It may leave out some of their fields.
+// It is not safe for concurrent use.
+type RowEncoder struct {
+	encoder encoder
+	omitted map[string]bool
+	longest int // the length of the longest omitted name
+
+	layout    *layout // of the last compact row, which most others share
+	positions []uint8 // of the fields of layout that are not omitted
+	items     []item  // the result of kept
+}
+
+// NewRowEncoder returns an encoder for rows that view can read. It leaves out the named fields of each record,
+// which is a table with few entries and without a sequence.
+func NewRowEncoder(view *Version, omit []string) *RowEncoder {
+	r := &RowEncoder{encoder: encoder{view: view}, omitted: make(map[string]bool, len(omit))}
+	for _, name := range omit {
+		r.omitted[name] = true
+		r.longest = max(r.longest, len(name))
+	}
+	return r
+}
+
+// Keep stops the omission of a field.
+func (r *RowEncoder) Keep(name string) {
+	if r.omitted[name] {
+		delete(r.omitted, name)
+		r.layout = nil
+	}
+}
+
+// Append is like AppendValue with a limit in bytes. It also reports whether it has left out all fields of a record,
+// which then is an empty map.
+func (r *RowEncoder) Append(dst []byte, row lua.LValue, bytesMax int) (out []byte, emptied bool, err error) {
+	e := &r.encoder
+	t, isTable := TableOf(row)
+	if !isTable {
+		out, err = AppendValue(dst, e.view, row, Limits{Bytes: bytesMax})
+		return out, false, err
+	}
+	e.lim = Limits{Bytes: bytesMax}.orDefault()
+	e.start = len(dst)
+	e.all = row
+	e.sized = false
+	e.path = e.path[:0]
+	if c := t.readAll(e.view); r.mayOmit(c) {
+		items := r.kept(c)
+		emptied = len(items) == 0
+		out, err = e.fields(dst, t, items)
+	} else {
+		out, err = e.table(dst, t)
+	}
+	if err == nil && len(out)-e.start > e.lim.Bytes {
+		err = ErrBytes // the last key or number exceeded the limit
+	}
+	if err != nil {
+		return out[:e.start], false, err
+	}
+	return out, emptied, nil
+}
+
+// fields encodes some entries of the top-level value as a map.
+func (e *encoder) fields(b []byte, t *Table, items []item) (_ []byte, err error) {
+	b = codec.AppendMapLen(b, len(items))
+	e.path = append(e.path, key{})
+	for _, it := range items {
+		if b, err = e.item(b, t, it); err != nil {
+			break
+		}
+	}
+	return b, err
+}
+
+func (r *RowEncoder) mayOmit(c *content) bool {
+	return len(r.omitted) > 0 && c.len() == 0 && 0 < c.count() && c.count() <= omissionFieldsMax
+}
+
+func (r *RowEncoder) omits(k key) bool {
+	return k.isString() && len(k.s) <= r.longest && r.omitted[k.s]
+}
+
+// kept returns the entries of a record that are not omitted. They are valid until the next call.
+func (r *RowEncoder) kept(c *content) []item {
+	r.items = r.items[:0]
+	switch {
+	case c.packed:
+		c.packedTable().each(0, func(k key, e encoded) bool {
+			if !r.omits(k) { // e.value allocates
+				r.items = append(r.items, item{k, e.value()})
+			}
+			return true
+		})
+	case c.wide:
+		c.mapEach(func(k key, v lua.LValue) bool {
+			if !r.omits(k) {
+				r.items = append(r.items, item{k, v})
+			}
+			return true
+		})
+	default:
+		keys, vals := c.keys(), c.vals()
+		for _, j := range r.keptPositions(c.layout) {
+			r.items = append(r.items, item{keys[j], vals[j].value()})
+		}
+	}
+	return r.items
+}
+
+// keptPositions returns the positions of the keys of a compact layout that are not omitted.
+func (r *RowEncoder) keptPositions(l *layout) []uint8 {
+	if l != r.layout {
+		r.layout = l
+		r.positions = r.positions[:0]
+		for j, k := range l.keys() {
+			if !r.omits(k) {
+				r.positions = append(r.positions, uint8(j))
+			}
+		}
+	}
+	return r.positions
+}
+
+// Ahead returns an iterator over the entries that next yields from t. If t is large, it takes them in groups,
+// and loads what Append will read of them into the CPU cache.
+func (r *RowEncoder) Ahead(t *Table, next func() (key, value lua.LValue, ok bool)) func() (key, value lua.LValue, ok bool) {
+	if t.Count(r.encoder.view) < lookaheadMin {
+		return next
+	}
+	a := lookahead{rows: r}
+	var keys, values [PrefetchMax]lua.LValue
+	taken, size := 0, 0
+	ended := false
+	return func() (key, value lua.LValue, ok bool) {
+		if taken == size {
+			taken, size = 0, 0
+			for size < PrefetchMax && !ended {
+				keys[size], values[size], ok = next()
+				ended = !ok
+				if ok {
+					a.add(keys[size])
+					a.add(values[size])
+					size++
+				}
+			}
+			a.load(r.encoder.view)
+		}
+		if size == 0 {
+			return lua.LNil, lua.LNil, false
+		}
+		taken++
+		return keys[taken-1], values[taken-1], true
+	}
+}
