@@ -2,13 +2,13 @@ package importexport
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
 	"slices"
-	"strings"
 	"unicode"
 	"unicode/utf8"
 
@@ -41,45 +41,85 @@ func (x *Export) CSV(w io.Writer) error {
 	}
 	defer t.close()
 	out := bufio.NewWriterSize(w, sampleBytes)
-	cells, position := make([]string, len(header)), map[string]int{}
-	for i, name := range header {
-		cells[i], position[name] = quote(x.inert(name)), i
-	}
-	if err := writeRow(out, cells); err != nil {
+	line := x.appendHeader(nil, header)
+	if err := writeLine(out, line); err != nil {
 		return err
 	}
 	err = x.each(t, func(e command.Entry) (err error) {
-		clear(cells)
-		if cells[0], err = x.cellOf(e.Key); err != nil {
+		if line, err = x.appendRow(line[:0], e, header[1:]); err != nil {
 			return err
 		}
-		for name, value := range fieldsOf(e.Value) {
-			i := position[string(name)]
-			if i == 0 { // the field was added after the header was written
-				return fmt.Errorf("the export is incomplete: %v, and the newer version has a field %q that is not in the header", scan.ErrLost, name)
-			}
-			if cells[i], err = x.cellOf(value); err != nil {
-				return err
-			}
-		}
-		return writeRow(out, cells)
+		return writeLine(out, line)
 	})
 	return cmp.Or(err, out.Flush())
 }
 
-func writeRow(out *bufio.Writer, cells []string) error {
-	_, err := out.WriteString(strings.Join(cells, ",") + "\n")
+// writeLine writes cells that each end with a comma.
+func writeLine(out *bufio.Writer, cells []byte) error {
+	_, err := out.Write(append(bytes.TrimSuffix(cells, []byte{','}), '\n'))
 	return err
 }
 
-// quote returns text as a CSV cell. It follows csv.Writer, but also quotes an empty string, so that
-// an import can tell it from a missing field. PostgreSQL would take \. for the end of the data.
-func quote(text string) string {
-	first, _ := utf8.DecodeRuneInString(text)
-	if text == "" || text == `\.` || unicode.IsSpace(first) || strings.ContainsAny(text, ",\"\r\n") {
-		return `"` + strings.ReplaceAll(text, `"`, `""`) + `"`
+// appendHeader appends the names of the columns, each followed by a comma.
+func (x *Export) appendHeader(b []byte, names []string) []byte {
+	for _, name := range names {
+		b = append(x.appendText(b, []byte(name)), ',')
 	}
-	return text
+	return b
+}
+
+// appendRow appends the cells of an entry, each followed by a comma. The columns are sorted, as the fields of a record are.
+func (x *Export) appendRow(b []byte, e command.Entry, columns []string) (_ []byte, err error) {
+	if b, err = x.appendCell(b, e.Key); err != nil {
+		return b, err
+	}
+	b = append(b, ',')
+	x.fields = appendFields(x.fields[:0], e.Value)
+	for _, f := range x.fields {
+		for len(columns) > 0 && columns[0] != string(f.name) {
+			b = append(b, ',')
+			columns = columns[1:]
+		}
+		if len(columns) == 0 { // the field was added after the header was written
+			return b, fmt.Errorf("the export is incomplete: %v, and the newer version has a field %q that is not in the header", scan.ErrLost, f.name)
+		}
+		if b, err = x.appendCell(b, f.value); err != nil {
+			return b, err
+		}
+		b = append(b, ',')
+		columns = columns[1:]
+	}
+	for range columns {
+		b = append(b, ',')
+	}
+	return b, nil
+}
+
+// needsQuotes reports whether a cell must be quoted. It follows csv.Writer, but also quotes an empty string, so that
+// an import can tell it from a missing field. PostgreSQL would take \. for the end of the data.
+func needsQuotes(text []byte) bool {
+	for _, c := range text {
+		if c == ',' || c == '"' || c == '\r' || c == '\n' {
+			return true
+		}
+	}
+	first, _ := utf8.DecodeRune(text)
+	return len(text) == 0 || string(text) == `\.` || unicode.IsSpace(first)
+}
+
+// appendQuoted appends text as a CSV cell.
+func appendQuoted(b, text []byte) []byte {
+	if !needsQuotes(text) {
+		return append(b, text...)
+	}
+	b = append(b, '"')
+	for _, c := range text {
+		if c == '"' {
+			b = append(b, c)
+		}
+		b = append(b, c)
+	}
+	return append(b, '"')
 }
 
 // survey opens the table and finds its columns.
@@ -88,10 +128,12 @@ func (x *Export) survey() (t *table, header []string, err error) {
 		return nil, nil, err
 	}
 	names := map[string]bool{}
-	err = t.peek(func(e command.Entry) error {
-		for name := range fieldsOf(e.Value) {
-			if !names[string(name)] { // a lookup does not allocate, but an assignment does
-				names[string(name)] = true
+	known := func() []string { return slices.Sorted(maps.Keys(names)) }
+	err = t.peek(known, func(e command.Entry) error {
+		x.fields = appendFields(x.fields[:0], e.Value)
+		for _, f := range x.fields {
+			if !names[string(f.name)] { // a lookup does not allocate, but an assignment does
+				names[string(f.name)] = true
 			}
 			if len(names) >= columnsMax {
 				return fmt.Errorf("the entries have more than %d different fields; export a deeper path, or use JSON Lines", columnsMax-1)
@@ -110,56 +152,51 @@ func (x *Export) survey() (t *table, header []string, err error) {
 	return t, append([]string{key}, slices.Sorted(maps.Keys(names))...), nil
 }
 
-// fieldsOf iterates over the fields of a record, which is a table whose keys are all UTF-8
-// strings. Any other value is treated as a single field named by valueColumn.
-func fieldsOf(value []byte) func(yield func(name, value []byte) bool) {
-	return func(yield func(name, value []byte) bool) {
-		if !isRecord(value) {
-			yield([]byte(valueColumn), value)
-			return
-		}
-		r := codec.NewReader(value)
-		for range r.MapLen() {
-			if !yield(r.Bytes(), r.Raw()) {
-				return
-			}
-		}
-	}
-}
+// A recordField is the name and the encoded value of a field.
+type recordField struct{ name, value []byte }
 
-func isRecord(value []byte) bool {
+// appendFields appends the fields of a record, which is a table whose keys are all UTF-8
+// strings. Any other value is treated as a single field named by valueColumn.
+func appendFields(fields []recordField, value []byte) []recordField {
 	r := codec.NewReader(value)
 	if r.Peek() != codec.KindMap {
-		return false
+		return append(fields, recordField{valueName, value})
 	}
+	start := len(fields)
 	for range r.MapLen() {
-		if r.Peek() != codec.KindString {
-			return false
+		var name []byte
+		if r.Peek() == codec.KindString {
+			name = r.Bytes()
 		}
-		if name := r.Bytes(); len(name) == 0 || !utf8.Valid(name) {
-			return false
+		if len(name) == 0 || !utf8.Valid(name) {
+			return append(fields[:start], recordField{valueName, value})
 		}
-		r.Raw()
+		fields = append(fields, recordField{name, r.Raw()})
 	}
-	return true
+	return fields
 }
 
-// cellOf returns the cell for a value: a UTF-8 string as spreadsheet-safe text, and any other as JSON.
-func (x *Export) cellOf(value []byte) (string, error) {
+var valueName = []byte(valueColumn)
+
+// appendCell appends the cell for a value: a UTF-8 string as spreadsheet-safe text, and any other as JSON.
+func (x *Export) appendCell(b, value []byte) (_ []byte, err error) {
 	if r := codec.NewReader(value); r.Peek() == codec.KindString {
-		if text := r.String(); utf8.ValidString(text) {
-			return quote(x.inert(text)), nil
+		if text := r.Bytes(); utf8.Valid(text) {
+			return x.appendText(b, text), nil
 		}
 	}
-	text, err := jsonvalue.AppendExact(nil, value)
-	return quote(string(text)), err
+	x.cell, err = jsonvalue.AppendExact(x.cell[:0], value)
+	return appendQuoted(b, x.cell), err
 }
 
-// inert adds a leading apostrophe to text that a spreadsheet would run as a formula.
-func (x *Export) inert(text string) string {
-	if !needsApostrophe(text) {
-		return text
+// appendText appends a cell, with a leading apostrophe if a spreadsheet would run its text as a formula.
+func (x *Export) appendText(b, text []byte) []byte {
+	first, _ := utf8.DecodeRune(text)
+	isPlain := unicode.IsLetter(first) || unicode.IsDigit(first) // saves a copy
+	if isPlain || !needsApostrophe(string(text)) {
+		return appendQuoted(b, text)
 	}
 	x.Apostrophes++
-	return "'" + text
+	x.cell = append(append(x.cell[:0], '\''), text...)
+	return appendQuoted(b, x.cell)
 }

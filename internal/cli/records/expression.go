@@ -254,8 +254,11 @@ func (e *recordExpr) evaluate(key, record []byte) (lua.LValue, error) {
 	defer e.lua.SetTop(0)
 	luastd.Push(e.lua, e.guard, e.function)
 	if err := luacode.PCall(e.lua, 1, 1, nil); err != nil {
-		e.guard = unworded // only the first error is shown, and a million may follow
-		return nil, recordError{err, e.steps < 0}
+		overspent := e.steps < 0
+		if !overspent { // or else it may yet succeed on the whole record
+			e.guard = unworded // only the first error is shown, and a million may follow
+		}
+		return nil, recordError{err, overspent}
 	}
 	return e.lua.Get(-1), nil
 }

@@ -3,7 +3,6 @@ package records
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -12,9 +11,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/cli/luatext"
-	"github.com/syncsh/syncsh/internal/cli/scan"
 	"github.com/syncsh/syncsh/internal/cli/tty"
-	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/luastd"
 )
@@ -110,64 +107,6 @@ func (s *Search) IsSatisfied() bool {
 	return takesFirst && s.result.Matched >= s.clauses.Limit
 }
 
-// errSatisfied ends a scan early.
-var errSatisfied = errors.New("the search has all its matches")
-
-// Scan searches the table at a path, of which page is the first page for scan.All. It holds one page at a time.
-func (s *Search) Scan(ctx context.Context, c *scan.Cursor, path command.Path, page command.TablePage) error {
-	err := c.Each(path, page, func(e command.Entry) error {
-		if s.IsSatisfied() {
-			return errSatisfied
-		}
-		if e.Value == nil {
-			return s.addLarge(c, path, e.Key)
-		}
-		s.add(Match{Entry: e}, e.Value)
-		return ctx.Err()
-	})
-	if errors.Is(err, errSatisfied) {
-		return nil
-	}
-	return err
-}
-
-var errLargeRecord = errors.New("the record is too large to search")
-
-// addLarge searches a record that is larger than a page, by reading only the fields that are needed.
-func (s *Search) addLarge(c *scan.Cursor, path command.Path, key []byte) error {
-	path = path.With(key)
-	head, err := c.Page(command.PageQuery{Path: path})
-	if err != nil {
-		return err
-	}
-	var fields []recordField
-	for _, e := range s.expressions() {
-		if e.usesValue {
-			s.fail(key, errLargeRecord)
-			return nil
-		}
-		fields = append(fields, e.fields...)
-	}
-	var needed []byte
-	count := 0
-	for _, f := range fields {
-		page, err := c.Page(scan.All(path.With(f.key)))
-		switch {
-		case err != nil:
-			return err
-		case page.More || len(needed) > scan.PageBytes:
-			s.fail(key, errLargeRecord)
-			return nil
-		case bytes.Equal(page.Scalar, codec.AppendNil(nil)):
-			continue
-		}
-		needed, _ = c.AppendFrom(append(needed, f.key...), nil, page) // the page is complete, so this sends no query
-		count++
-	}
-	s.add(Match{Entry: command.Entry{Key: key}, Size: head.Size}, append(codec.AppendMapLen(nil, count), needed...))
-	return nil
-}
-
 func (s *Search) expressions() []*recordExpr {
 	return slices.DeleteFunc(append([]*recordExpr{s.filter, s.groupBy}, s.sort...), func(e *recordExpr) bool { return e == nil })
 }
@@ -188,19 +127,25 @@ func (s *Search) Add(ctx context.Context, key, value lua.LValue) {
 	s.add(Match{Entry: e}, e.Value)
 }
 
-// add keeps m if the record meets the criteria.
-func (s *Search) add(m Match, record []byte) {
+// add keeps m if the record meets the criteria, and reports whether it did.
+func (s *Search) add(m Match, record []byte) (kept bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	matches, err := s.evaluate(&m, record)
-	s.count(m.Key, err)
-	if !matches {
-		return
+	s.count(m.Key, matches, err)
+	if !matches || !s.wants(&m) {
+		return false
 	}
-	s.result.Matched++
-	if s.clauses.Counts || (s.worst != nil && s.compare(&m, s.worst) >= 0) {
-		return
-	}
+	s.keep(&m)
+	return true
+}
+
+// wants reports whether a match may be among the first.
+func (s *Search) wants(m *Match) bool {
+	return !s.clauses.Counts && (s.worst == nil || s.compare(m, s.worst) < 0)
+}
+
+func (s *Search) keep(m *Match) {
 	kept := &Match{Entry: command.Entry{Key: bytes.Clone(m.Key), Value: bytes.Clone(m.Value)}, Size: m.Size, order: m.order} // or it would retain its page
 	s.result.Matches = append(s.result.Matches, kept)
 	s.bytes += kept.bytes()
@@ -246,11 +191,14 @@ func sortable(v lua.LValue) lua.LValue {
 func (s *Search) fail(key []byte, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.count(key, err)
+	s.count(key, false, err)
 }
 
-func (s *Search) count(key []byte, err error) {
+func (s *Search) count(key []byte, matches bool, err error) {
 	s.result.Searched++
+	if matches {
+		s.result.Matched++
+	}
 	if err == nil {
 		return
 	}
