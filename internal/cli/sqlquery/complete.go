@@ -18,7 +18,7 @@ type completer struct {
 }
 
 // Candidates returns the name that ends at the cursor, and the objects, tables and columns that may stand there.
-func (Prompt) Candidates(source scan.Source, objects []command.Object, before, after string) (word string, out []string) {
+func (*Prompt) Candidates(source scan.Source, objects []command.Object, before, after string) (word string, out []string) {
 	ts := tokenize(before)
 	switch last := ts.at(len(ts) - 1); {
 	case last.end < len(before):

@@ -108,7 +108,7 @@ func TestSchemaListsTypes(t *testing.T) {
 			}
 		}
 	}
-	if _, names := (Prompt{}).Candidates(f.source(), nil, "select ", " from shop.returns"); !slices.Contains(names, "note") {
+	if _, names := new(Prompt).Candidates(f.source(), nil, "select ", " from shop.returns"); !slices.Contains(names, "note") {
 		t.Errorf("Tab offers %q, want note among them", names)
 	}
 }

@@ -186,6 +186,7 @@ func (d *database) mentionedColumns() (columns []origin) {
 }
 
 func (d *database) createIndexes(columns []origin) error {
+	d.spoiled = true
 	var script strings.Builder
 	for _, o := range columns {
 		index := tableName{o.table.schema, o.column + " of " + o.table.name}

@@ -49,6 +49,9 @@ func (d *database) addTable(missing string) error {
 	if !written || slices.ContainsFunc(d.tables, func(t *table) bool { return t.tableName == name }) {
 		return bareTableError(missing, d.tablesLike(missing))
 	}
+	if d.reuses {
+		return d.reuseTable(name)
+	}
 	return d.copyTable(name)
 }
 

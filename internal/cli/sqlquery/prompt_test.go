@@ -17,7 +17,7 @@ func (f *fixture) piped(input string) string {
 	s := shell.New(shell.Config{Cluster: f.client, Out: out, Err: out})
 	defer s.Close()
 	c := repl.NewConsole(s, f.client, "stdin", nil)
-	c.SQL = Prompt{}
+	c.SQL = new(Prompt)
 	if err := repl.RunInput(f.ctx, c, strings.NewReader(input)); err != nil {
 		fmt.Fprint(out, "! ", err)
 	}
@@ -158,7 +158,7 @@ func TestCandidates(t *testing.T) {
 		"select 1 from club.members where id = 'f|":       "",
 	} {
 		before, after, _ := strings.Cut(line, "|")
-		word, names := Prompt{}.Candidates(f.source(), catalog.Objects, before, after)
+		word, names := new(Prompt).Candidates(f.source(), catalog.Objects, before, after)
 		names = slices.DeleteFunc(names, func(name string) bool { return !strings.HasPrefix(name, word) })
 		slices.Sort(names)
 		if got := strings.Join(slices.Compact(names), " "); got != want {
