@@ -131,7 +131,10 @@ func TestPermissionsChangeWithoutKeys(t *testing.T) {
 	if got := show(r.apply(command.Sender{Login: login, As: "anna"}.Append(nil, command.AppendIn(nil, callWho, session, 1, 0)))[0]); got != "anna" {
 		t.Error(got)
 	}
-	if after, err := catalog(command.CatalogQuery{Since: since, Code: before.Code}); err != nil || len(after.Objects) != 1 {
+	if after, err := catalog(command.CatalogQuery{Since: since, Code: before.Code}); err != nil || after.Code == before.Code {
+		t.Errorf("the catalog's code has not changed: %v", err)
+	}
+	if after, err := catalog(command.CatalogQuery{Since: since}); err != nil || len(after.Objects) != 1 {
 		t.Errorf("the catalog has %v, %v", after.Objects, err)
 	}
 	if got := show(r.apply(permit("ben", "read"))[0]); got != `not_found: no user "ben"` {

@@ -30,8 +30,8 @@ func TestDecodedInstancesShareTheirMethods(t *testing.T) {
 	}}
 	for dialect, copies := range map[Dialect][2]int{Shared: {2, 2}, Repeated: {6, 7}} {
 		asCatalog, asDescription := dialect.AppendCatalogResult(nil, want), dialect.AppendDescription(nil, want.Description)
-		if want.Size(dialect) < len(asCatalog) || want.Description.Size(dialect) < len(asDescription) {
-			t.Errorf("got the sizes %d and %d, want at least %d and %d", want.Size(dialect), want.Description.Size(dialect), len(asCatalog), len(asDescription))
+		if dialect.CatalogSize(want) < len(asCatalog) || dialect.DescriptionSize(want.Description) < len(asDescription) {
+			t.Errorf("got the sizes %d and %d, want at least %d and %d", dialect.CatalogSize(want), dialect.DescriptionSize(want.Description), len(asCatalog), len(asDescription))
 		}
 		for i, encoded := range [][]byte{asCatalog, asDescription} {
 			if got := bytes.Count(encoded, []byte(put[0].Doc)) + bytes.Count(encoded, []byte(take[0].Doc)); got != copies[i] {
