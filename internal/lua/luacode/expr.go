@@ -507,7 +507,7 @@ func (f *function) call(e *ast.FuncCallExpr, n int) {
 	if e.Func != nil {
 		f.works(Called, e.Func)
 	} else {
-		f.operands = append(f.operands, operand{pc: pc, n: Called, kind: "method", name: quoted(e.Method), at: f.places.of(e)})
+		f.operands = append(f.operands, newOperand(pc, Called, "method", quoted(e.Method), f.places.of(e)))
 	}
 	f.free = base
 }

@@ -76,7 +76,7 @@ func (f *function) body(chunk []ast.Stmt, last int) {
 	p.NumUpvalues = uint8(len(f.upvalues))
 	p.NumUsedRegisters++     // one spare, because gopher-lua's tail calls lose the last register
 	if len(f.operands) > 0 { // store them as an unused constant, since FunctionProto has no field for them
-		p.Constants = append(p.Constants, &lua.LUserData{Value: f.operands})
+		p.Constants = append(p.Constants, &lua.LUserData{Value: slices.Clone(f.operands)})
 	}
 	setNames(p)
 }

@@ -13,10 +13,19 @@ import (
 
 // An operand records the name and position of an instruction's operand, for error messages.
 type operand struct {
-	pc, n      int // the instruction, and the operand's number or Called
-	kind, name string
-	at         ast.Position
-	use        Use
+	pc           int32
+	line, column int32
+	n            int16 // the operand's number, or Called
+	use          Use
+	what         string // such as "field 'x'"; may be empty
+}
+
+func newOperand(pc, n int, kind, name string, at ast.Position) operand {
+	o := operand{pc: int32(pc), n: int16(n), line: int32(at.Line), column: int32(at.Column)}
+	if kind != "" {
+		o.what = kind + " " + name
+	}
+	return o
 }
 
 // Called is the operand number of a call's callee. Other operands are numbered from 1.
@@ -68,26 +77,31 @@ func Operated(L *lua.LState) lua.LValue {
 // OperandAt is like Operand, for the instruction at pc.
 func OperandAt(p *lua.FunctionProto, pc, n int) (place, what string) {
 	o := findOperand(p, pc, n)
-	if o.at.Column > 0 {
-		place = fmt.Sprintf("%s:%d:%d: ", p.SourceName, o.at.Line, o.at.Column)
+	if o.column > 0 {
+		place = fmt.Sprintf("%s:%d:%d: ", p.SourceName, o.line, o.column)
 	}
-	if o.kind != "" {
-		what = fmt.Sprintf(" (%s %s)", o.kind, o.name)
+	if o.what != "" {
+		what = " (" + o.what + ")"
 	}
 	return place, what
 }
 
-func findOperand(p *lua.FunctionProto, pc, n int) (found operand) {
+func operandsOf(p *lua.FunctionProto) []operand {
 	if len(p.Constants) == 0 {
-		return found
+		return nil
 	}
 	u, ok := p.Constants[len(p.Constants)-1].(*lua.LUserData)
 	if !ok {
-		return found
+		return nil
 	}
-	all := u.Value.([]operand)
-	for i := sort.Search(len(all), func(i int) bool { return all[i].pc >= pc }); i < len(all) && all[i].pc == pc; i++ {
-		if all[i].n == n {
+	all, _ := u.Value.([]operand)
+	return all
+}
+
+func findOperand(p *lua.FunctionProto, pc, n int) (found operand) {
+	all := operandsOf(p)
+	for i := sort.Search(len(all), func(i int) bool { return int(all[i].pc) >= pc }); i < len(all) && int(all[i].pc) == pc; i++ {
+		if int(all[i].n) == n {
 			found = all[i]
 		}
 	}
@@ -100,8 +114,8 @@ func (f *function) works(n int, operands ...ast.Expr) {
 		if written, ok := f.unguarded[e]; ok {
 			e = written
 		}
-		o := operand{pc: f.here() - 1, n: n + i, at: f.places.of(e)}
-		if o.kind, o.name = f.describe(e); o.kind != "" || o.at.Column > 0 {
+		kind, name := f.describe(e)
+		if o := newOperand(f.here()-1, n+i, kind, name, f.places.of(e)); o.what != "" || o.column > 0 {
 			f.operands = append(f.operands, o)
 		}
 	}

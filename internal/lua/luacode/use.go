@@ -32,7 +32,7 @@ func (f *function) willUse(e ast.Expr, use Use) {
 // recordUse records how e is used. Call it right after the instruction that reads e.
 func (f *function) recordUse(e *ast.AttrGetExpr) {
 	if use := f.uses[e]; use != Kept {
-		f.operands = append(f.operands, operand{pc: f.here() - 1, n: useOperand, use: use})
+		f.operands = append(f.operands, operand{pc: int32(f.here() - 1), n: useOperand, use: use})
 	}
 }
 
