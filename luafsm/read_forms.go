@@ -98,38 +98,55 @@ func (p *program) shapeResult(c *code, mt *method, b []byte, start int) []byte {
 }
 
 // returnAnnotations reads the ---@return annotations of a code's methods, strict or not, for all its programs.
-// It reads a script only once one of its methods has returned a table.
+// It reads a script only once one of its methods has returned a table. No deploy has linked those types, so they
+// may be larger than the program's size allows for. It then starts over, which changes no result.
 type returnAnnotations struct {
 	methods sync.Map // *lua.FunctionProto -> *shape.Results
 
 	mu      sync.Mutex
 	scripts map[string]*signature.Lazy
+	pool    signature.Pool
+	bytes   int64
 }
 
 // resultShape returns the shape of a method's results. p is a program that has loaded c.
 func (c *code) resultShape(p *program, mt *method) *shape.Results {
-	known, ok := c.returns.methods.Load(mt.proto)
-	if !ok {
-		known, _ = c.returns.methods.LoadOrStore(mt.proto, c.readReturns(p, mt))
+	if known, ok := c.returns.methods.Load(mt.proto); ok {
+		return known.(*shape.Results)
 	}
-	return known.(*shape.Results)
+	var results *shape.Results
+	if strings.Contains(mt.doc, "@return") {
+		c.returns.mu.Lock()
+		defer c.returns.mu.Unlock()
+		results = c.readReturns(p, mt)
+	}
+	c.returns.methods.Store(mt.proto, results)
+	return results
 }
 
+// readReturns requires c.returns.mu.
 func (c *code) readReturns(p *program, mt *method) *shape.Results {
-	if !strings.Contains(mt.doc, "@return") {
-		return nil
-	}
 	a := &c.returns
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.scripts == nil {
+	others := a.bytes
+	if own := a.scripts[mt.script]; own != nil { // reading it again would free nothing
+		others -= own.Bytes()
+	}
+	if a.scripts == nil || others > p.roomForAnnotations() {
+		a.methods.Clear()
 		a.scripts = map[string]*signature.Lazy{}
+		a.pool = signature.Pool{}
+		a.bytes = 0
 	}
-	if a.scripts[mt.script] == nil {
-		a.scripts[mt.script] = &signature.Lazy{Scripts: c.withModules(p, mt.script)}
+	script := a.scripts[mt.script]
+	if script == nil {
+		script = &signature.Lazy{Scripts: c.withModules(p, mt.script), Pool: a.pool}
+		a.scripts[mt.script] = script
 	}
-	declared, types := a.scripts[mt.script].Of(mt.script, command.Method{Params: mt.params, Doc: mt.doc, Line: mt.line})
-	return shape.OfResults(declared.Returns, types)
+	before := script.Bytes()
+	declared, types := script.Of(mt.script, command.Method{Params: mt.params, Doc: mt.doc, Line: mt.line})
+	results := shape.OfResults(declared.Returns, types)
+	a.bytes += script.Bytes() - before + results.Bytes()
+	return results
 }
 
 // withModules returns a script and the modules that it requires, directly or not.

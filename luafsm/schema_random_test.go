@@ -141,7 +141,7 @@ func (noMeter) Bytes(int) error { return nil }
 
 // matchesNaively checks both objects as a strict object would check an argument. That shares no code with package schema.
 func matchesNaively(t *testing.T, m *Machine, classes string) bool {
-	annotations, err := signature.ReadStrict([]command.Script{{Name: "d.lua", Source: classes}})
+	annotations, err := signature.ReadStrict([]command.Script{{Name: "d.lua", Source: classes}}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -67,6 +67,9 @@ func (u *upgrade) neededScans(wereSuspended []string) (scans []scan, steps int) 
 		if now == nil || old == nil || o.migrating { // a new object consists of writes, and the last step scans
 			return
 		}
+		if steps > u.p.x.steps+u.p.x.reserve { // the deploy will be refused
+			return
+		}
 		d := u.m.prog.class(old)
 		if old.migrating || d == nil || d.schema == nil || slices.Contains(wereSuspended, d.script) {
 			scans = append(scans, scan{o: o, free: old.migrating}) // the deploy has run a halted last step

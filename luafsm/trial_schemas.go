@@ -42,7 +42,7 @@ func (f *field) schemaPath(ix *index) []string {
 }
 
 // schemaChange describes how a deploy changes an object's schema, or returns "" if no write can fail that passed before.
-func schemaChange(name string, old, d *definition) string {
+func (c *codeChange) schemaChange(name string, old, d *definition) string {
 	switch {
 	case old.schema == nil && d.schema == nil:
 		return ""
@@ -52,7 +52,11 @@ func schemaChange(name string, old, d *definition) string {
 	case old.schema == nil:
 		return fmt.Sprintf("%s: gains the schema %s, which its state must match from now on", name, d.className)
 	}
-	if covers, _ := schema.Covers(d.schema, old.schema); covers {
+	pair := [2]*schema.Type{d.schema, old.schema}
+	if _, known := c.covered[pair]; !known {
+		c.covered[pair], _ = schema.Covers(d.schema, old.schema)
+	}
+	if c.covered[pair] {
 		return ""
 	}
 	return fmt.Sprintf("%s: its schema %s rejects values that were valid", name, d.className)

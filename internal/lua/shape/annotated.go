@@ -228,6 +228,20 @@ func OfResults(returns []signature.Field, types signature.Types) *Results {
 	return r
 }
 
+// Bytes estimates the memory of r, without the declarations that it refers to.
+func (r *Results) Bytes() (n int64) {
+	const annotatedBytes, tableBytes = 96, 112
+	if r == nil {
+		return 0
+	}
+	for _, a := range r.shapes {
+		for ; a != nil; a = a.each {
+			n += int64(annotatedBytes + tableBytes*cap(a.tables))
+		}
+	}
+	return n
+}
+
 // Table implements Shape.
 func (r *Results) Table([]byte) Table {
 	if r == nil {

@@ -62,6 +62,7 @@ func (s *splitter) line(number int, line string) string {
 			s.undecided = len(s.comments)
 			at = s.close(number, line, len(line)-len(text)+level+2, &code)
 		case dashes:
+			text = strings.Clone(text) // or a type's name would keep this copy of the whole source
 			c := comment{number, at + 2, text, plainForm}
 			if strings.HasPrefix(text, "-") {
 				c = comment{number, at + 3, text[1:], docForm}

@@ -9,7 +9,7 @@ import (
 func TestCompare(t *testing.T) {
 	read := func(annotation string) (Field, Types) {
 		source := "---@alias Maybe integer|nil\n---@alias Tree {[string]: Tree, n?: integer}\n---@alias List<T> T[]\n\n---@param x " + annotation + "\nfunction S.query:m(x) end"
-		s, err := ReadStrict([]command.Script{{Name: "s.lua", Source: source}})
+		s, err := ReadStrict([]command.Script{{Name: "s.lua", Source: source}}, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -66,6 +66,28 @@ func TestCompare(t *testing.T) {
 		is, isTypes := read(c.is)
 		if fits, unchecked := Compare(was, wasTypes, is, isTypes); !fits || unchecked != c.unchecked {
 			t.Errorf("%s to %s: fits is %v, unchecked is %v", c.was, c.is, fits, unchecked)
+		}
+	}
+}
+
+// What a Comparer has learnt from other parameters changes no outcome.
+func TestComparerRemembersOnlyWhatHolds(t *testing.T) {
+	named := func(name string) Field { return Field{Name: name, Type: Type{Kind: Named, Text: name}, Optional: true} }
+	record := func(fields ...Field) Type { return Type{Kind: Record, Fields: fields} }
+	version := func(narrowed, loosened Kind) Types {
+		return Types{
+			"A": record(named("B"), named("Narrowed")), "B": record(named("A")), "Narrowed": {Kind: narrowed},
+			"C": record(named("D"), named("Loosened")), "D": record(named("C")), "Loosened": {Kind: loosened},
+			"E": record(named("E")),
+		}
+	}
+	c := NewComparer(version(Number, String), version(Integer, Any))
+	for _, want := range []struct {
+		name            string
+		fits, unchecked bool
+	}{{"E", true, false}, {"A", false, false}, {"B", false, false}, {"C", true, true}, {"D", true, true}, {"A", false, false}} {
+		if fits, unchecked := c.Compare(named(want.name), named(want.name)); fits != want.fits || unchecked != want.unchecked {
+			t.Errorf("%s: fits is %v, unchecked is %v", want.name, fits, unchecked)
 		}
 	}
 }

@@ -6,11 +6,8 @@ import "slices"
 // "---@class Shop: syncsh.Object<Shop>". Only editors have its declaration, and it adds no field.
 const editorParent = "syncsh.Object"
 
-// dropEditorParent removes that parent from all classes. A project that declares the name itself keeps its meaning.
+// dropEditorParent removes that parent from all classes.
 func (p *project) dropEditorParent() {
-	if len(p.declared[editorParent]) > 0 {
-		return
-	}
 	for _, declarations := range p.declared {
 		for _, d := range declarations {
 			parents := len(d.parents)

@@ -5,8 +5,9 @@ import "maps"
 // A Matcher tells whether types are the same in two versions of the scripts. The zero value is
 // ready to use.
 type Matcher struct {
-	matched map[string]bool // pairs of named types that are known to be the same
+	matched map[ID]bool // pairs of named types that are known to be the same
 	steps   int
+	hasher  Hasher
 }
 
 // matchStepsMax limits the work of a Matcher. What lies beyond it counts as changed.
@@ -15,14 +16,14 @@ const matchStepsMax = 1 << 17
 // Same reports whether two parameters or results have the same type, once names are resolved.
 func (m *Matcher) Same(was Field, wasTypes Types, is Field, isTypes Types) bool {
 	type pair struct{ was, is Field }
-	seen := map[string]bool{}
+	seen := map[ID]bool{}
 	for todo := []pair{{was, is}}; len(todo) > 0; todo = todo[1:] {
 		if m.steps > matchStepsMax || todo[0].was.Optional != todo[0].is.Optional {
 			return false
 		}
 		a, b := todo[0].was.Type, todo[0].is.Type
 		if a.Kind == Named || b.Kind == Named {
-			names := string(appendIdentity(appendIdentity(nil, a), b))
+			names := m.hasher.pairID(a, b)
 			if seen[names] || m.matched[names] {
 				continue
 			}
@@ -44,7 +45,7 @@ func (m *Matcher) Same(was Field, wasTypes Types, is Field, isTypes Types) bool 
 		}
 	}
 	if m.matched == nil {
-		m.matched = map[string]bool{}
+		m.matched = map[ID]bool{}
 	}
 	maps.Copy(m.matched, seen)
 	return true

@@ -1,6 +1,7 @@
 package signature
 
 import (
+	"maps"
 	"slices"
 	"strings"
 )
@@ -19,7 +20,8 @@ type resolver struct {
 	scopes   []*scope    // by script index; made on demand
 	requires [][]*script // by script index
 	shared   map[string]*scope
-	lookups  int // declarations and names examined
+	equal    map[meaning]bool // see sameMeaning
+	lookups  int              // declarations and names examined
 }
 
 // lookupsMax bounds the time that a resolver takes to compare scopes. Beyond it, names that
@@ -94,6 +96,26 @@ type meaning struct {
 	name string
 }
 
+// equalMax bounds the memory of resolver.equal.
+const equalMax = 1 << 16
+
+// sameMeaning reports whether a name means the same in two scopes. It remembers the names that it has found
+// to, since each use of a module's class would otherwise compare all that the class reaches.
+func (r *resolver) sameMeaning(a, b *scope, name string) bool {
+	if a == b || r.equal[meaning{a, b, name}] {
+		return true
+	}
+	assumed := map[meaning]bool{}
+	if !r.same(a, b, name, assumed) {
+		return false
+	}
+	if r.equal == nil || len(r.equal) > equalMax {
+		r.equal = map[meaning]bool{}
+	}
+	maps.Copy(r.equal, assumed)
+	return true
+}
+
 // same reports whether a name means the same in two scopes. It skips the comparisons in
 // assumed, which are finished or in progress, since types may be recursive.
 func (r *resolver) same(a, b *scope, name string, assumed map[meaning]bool) bool {
@@ -102,7 +124,7 @@ func (r *resolver) same(a, b *scope, name string, assumed map[meaning]bool) bool
 	}
 	a, b = r.home(a, name), r.home(b, name)
 	switch {
-	case a == b, assumed[meaning{a, b, name}]:
+	case a == b, assumed[meaning{a, b, name}], r.equal[meaning{a, b, name}]:
 		return true
 	case a == nil, b == nil:
 		return false

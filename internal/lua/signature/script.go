@@ -75,19 +75,7 @@ type project struct {
 	names    [][]string                // the names that each script declares
 }
 
-func readProject(sources []command.Script) *project {
-	p := &project{byName: map[string]*script{}, declared: map[string][]*declaration{}, names: make([][]string, len(sources))}
-	for i, source := range sources {
-		s := readScript(source)
-		s.index = i
-		p.scripts = append(p.scripts, s)
-		p.byName[s.name] = s
-		for _, r := range s.runs {
-			p.declare(s, r)
-		}
-	}
-	return p
-}
+func readProject(sources []command.Script) *project { return Cache(nil).project(sources, false) }
 
 func readScript(source command.Script) *script {
 	code, comments := split(source.Source)
@@ -125,7 +113,7 @@ func readScript(source command.Script) *script {
 	return s
 }
 
-// declare records the declarations in a run.
+// declare records the declarations in a run. Several projects may share the run, and all mark it alike.
 func (p *project) declare(s *script, r *run) {
 	var class *declaration // the class that a @field extends
 	for i := range r.annotations {

@@ -149,7 +149,7 @@ func FuzzParse(f *testing.F) {
 		method := Method{Line: strings.Count(line, "\n") + 2, Params: []string{"x"}, Kind: command.Replicated, Strict: true}
 		readTypes(scripts)
 		Check(scripts, []Method{method})
-		if strict, err := ReadStrict(scripts); err == nil {
+		if strict, err := ReadStrict(scripts, nil); err == nil {
 			strict.Contract(method, Place{Line: 1})
 			strict.Exposed(map[string]bool{"f": true}, nil)
 		}

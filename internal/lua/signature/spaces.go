@@ -25,7 +25,7 @@ func PlainDoc(doc string) string { return plainLines(doc, "") }
 
 // plainLines replaces the non-breaking spaces in the lines that have an annotation after the prefix.
 func plainLines(text, prefix string) string {
-	if !strings.ContainsAny(text, nonBreaking) {
+	if !hasNonBreaking(text) {
 		return text
 	}
 	var plain strings.Builder
@@ -44,6 +44,16 @@ func plainLines(text, prefix string) string {
 		plain.WriteString(line)
 	}
 	return plain.String()
+}
+
+// hasNonBreaking is many times faster than strings.ContainsAny, which decodes all of the text.
+func hasNonBreaking(text string) bool {
+	for _, space := range nonBreaking {
+		if strings.ContainsRune(text, space) {
+			return true
+		}
+	}
+	return false
 }
 
 // plainAnnotation replaces non-breaking spaces, except in quotes: a literal type means exactly its text.

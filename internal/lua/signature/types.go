@@ -124,7 +124,7 @@ func (t Type) orNil() (Type, bool) {
 
 // union returns the type that allows the values of all the given types.
 func union(types []Type) Type {
-	var of []Type
+	of := make([]Type, 0, len(types))
 	for _, t := range types {
 		switch t.Kind {
 		case Any:

@@ -46,6 +46,9 @@ type classIn struct {
 // rivalClasses reports a class that two scripts define differently. LuaLS would merge the two, and so give
 // a class the fields of an unrelated one in a module. The declarations are in the order of their scripts.
 func (c *checker) rivalClasses(all []*declaration) {
+	if len(all) < 2 {
+		return
+	}
 	var classes []classIn
 	for _, d := range all {
 		if d.tag != "class" || d.partial || len(d.members)+len(d.parents) == 0 {

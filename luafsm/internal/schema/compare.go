@@ -47,7 +47,7 @@ func (c *comparison) run() bool {
 }
 
 func (c *comparison) tables(now, was *table) bool {
-	if now.open {
+	if now.open || (now.pooled() && now.id == was.id) {
 		return true
 	}
 	if (now.list && !was.list) || len(now.others) < len(was.others) {
