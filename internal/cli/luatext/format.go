@@ -35,7 +35,10 @@ func Format(v lua.LValue) string {
 
 // FormatWhole is like Format, but fails if v is too large or ctx is done.
 func FormatWhole(ctx context.Context, v lua.LValue) (string, error) {
-	f := formatter{bytesMax: math.MaxInt, guard: TextGuard(ctx, v)}
+	f := formatter{bytesMax: math.MaxInt}
+	if v.Type() == lua.LTTable {
+		f.guard = TextGuard(ctx, v)
+	}
 	if view, ok := v.(View); ok {
 		f.Grow(view.textBytes())
 	}
