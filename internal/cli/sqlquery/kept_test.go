@@ -54,24 +54,25 @@ func TestFastCopiesChangeNoAnswer(t *testing.T) {
 	}
 	random := rand.New(rand.NewPCG(1, 2))
 	reused := 0
+	compare := func(text string) {
+		want, pages := slow(text)
+		got, fewer := fast(text)
+		if got != want {
+			t.Fatalf("%s:\n got %.300s\nwant %.300s", text, got, want)
+		}
+		if pages > 0 && fewer == 0 {
+			reused++
+		}
+	}
 	for range effort.Pick(1, 2, 20) {
 		for _, queries := range groups {
-			for step := range 2 * len(queries) {
-				text := queries[random.IntN(len(queries))]
-				if step%2 == 0 {
-					text = queries[step/2]
-				}
-				if random.IntN(8) == 0 {
+			for _, text := range queries {
+				compare(queries[0])
+				compare(text)
+				if random.IntN(2) == 0 {
 					f.exec("o.rows[299].n = o.rows[299].n + 1; o.odd[299].m = o.odd[299].m + 1")
 				}
-				want, pages := slow(text)
-				got, fewer := fast(text)
-				if got != want {
-					t.Fatalf("%s:\n got %.300s\nwant %.300s", text, got, want)
-				}
-				if pages > 0 && fewer == 0 {
-					reused++
-				}
+				compare(queries[random.IntN(len(queries))])
 			}
 		}
 	}
