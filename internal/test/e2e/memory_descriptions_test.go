@@ -48,8 +48,8 @@ func (s *memoryStress) overloadDescriptions() {
 	for i := range logins { // the first request of each caches a thousand queues
 		own.newHTTPSLogin(cert, fmt.Sprint("u", i), "call:jobs_*").batch(`["jobs_%d","qsize"]`, i*400, 10)
 	}
-	if text := worker.request("GET", "/v1/objects", ""); !strings.Contains(text, "too much for one response") {
-		t.Errorf("listing all queues: got %.200s, want a refusal", text)
+	if text := worker.request("GET", "/v1/objects", ""); strings.Count(text, `"qsize"`) != queues {
+		t.Errorf("listing all queues: got %.200s, want %d with their methods", text, queues)
 	}
 
 	memory := own.awaitHealthy(1).Nodes[0].Memory
