@@ -124,7 +124,7 @@ type memoryStress struct {
 
 // holderLoads maps the name of each holder (a part of a node's memory budget) to a function that
 // tries to fill that holder with the given number of bytes. The holder "peers" has no function of
-// its own, because the function for "log" fills it too. "descriptions" has a phase instead.
+// its own, because the function for "log" fills it too. "code" and "descriptions" have phases instead.
 var holderLoads = map[string]func(s *memoryStress, bytes int64){
 	"sessions": func(s *memoryStress, bytes int64) {
 		const ringBytes = command.SessionWindow * 64
@@ -266,6 +266,7 @@ func TestMemory(t *testing.T) {
 			s.runPhase(name, run)
 		})
 	}
+	phase("code", func() { s.overloadCode() }) // while there is room for sources
 	for _, name := range slices.Sorted(maps.Keys(holderLoads)) {
 		phase(name, func() {
 			factor := int64(overloadFactor)
