@@ -3,10 +3,10 @@ package generate
 import (
 	"fmt"
 	"io/fs"
-	"regexp"
 	"strings"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lazyregexp"
 	"github.com/syncsh/syncsh/internal/lua/signature"
 	"github.com/syncsh/syncsh/sdk"
 )
@@ -32,7 +32,7 @@ func (c *client) reexport(object, class string) {
 	c.reexports = append(c.reexports, alias{c.language.newClient(&signature.Signatures{}).class(object), class})
 }
 
-var identifiers = regexp.MustCompile(`\w+`)
+var identifiers = lazyregexp.New(`\w+`)
 
 func identifiersIn(code string) map[string]bool {
 	present := map[string]bool{}
@@ -63,7 +63,7 @@ func renamed(name, local string) string {
 }
 
 // namesIn returns the identifiers in the first group of each match of a pattern in a runtime module.
-func namesIn(module string, pattern *regexp.Regexp) (names []string) {
+func namesIn(module string, pattern *lazyregexp.Regexp) (names []string) {
 	for _, match := range pattern.FindAllStringSubmatch(source(module), -1) {
 		names = append(names, identifiers.FindAllString(match[1], -1)...)
 	}
@@ -87,12 +87,12 @@ func packageFiles(dir, version string) map[string]string {
 }
 
 var (
-	versionPlaceholder = regexp.MustCompile(`"0\.0\.0"(;?) +(#|//) set when the package is built`)
+	versionPlaceholder = lazyregexp.New(`"0\.0\.0"(;?) +(#|//) set when the package is built`)
 
-	pySupport      = regexp.MustCompile(`__all__ = \[([^\]]*)\]`)
-	pyDefinitions  = regexp.MustCompile(`(?m)^(?:class ([A-Z]\w*)|([A-Z]\w*) = TypedDict)`)
-	tsSupportTypes = regexp.MustCompile(`export type \{([^}]*)\}`)
-	tsSupport      = regexp.MustCompile(`export \{([^}]*)\}`)
+	pySupport      = lazyregexp.New(`__all__ = \[([^\]]*)\]`)
+	pyDefinitions  = lazyregexp.New(`(?m)^(?:class ([A-Z]\w*)|([A-Z]\w*) = TypedDict)`)
+	tsSupportTypes = lazyregexp.New(`export type \{([^}]*)\}`)
+	tsSupport      = lazyregexp.New(`export \{([^}]*)\}`)
 )
 
 const pyStandardImports = `from __future__ import annotations

@@ -3,8 +3,8 @@ package generate
 import (
 	"encoding/json"
 	"fmt"
-	"regexp"
 
+	"github.com/syncsh/syncsh/internal/lazyregexp"
 	"github.com/syncsh/syncsh/internal/lua/signature"
 )
 
@@ -72,7 +72,7 @@ func schemaName(key string) string {
 	return notInSchemaName.ReplaceAllStringFunc(key, func(s string) string { return fmt.Sprintf("-%x", s) })
 }
 
-var notInSchemaName = regexp.MustCompile(`[^\w.-]`)
+var notInSchemaName = lazyregexp.New(`[^\w.-]`)
 
 func reference(name string) Schema { return Schema{"$ref": "#/components/schemas/" + name} }
 

@@ -2,10 +2,11 @@ package zones
 
 import (
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/syncsh/syncsh/internal/lazyregexp"
 )
 
 // A rule is the start and the end of summer time. It is nil for a zone whose offset is fixed.
@@ -25,8 +26,8 @@ const (
 )
 
 var (
-	fixedRule  = regexp.MustCompile(`^(` + namePattern + timePattern + `)?$`)
-	yearlyRule = regexp.MustCompile(`^` + namePattern + `(` + timePattern + `)` + namePattern + `(` + timePattern + `)?` + changePattern + changePattern + `$`)
+	fixedRule  = lazyregexp.New(`^(` + namePattern + timePattern + `)?$`)
+	yearlyRule = lazyregexp.New(`^` + namePattern + `(` + timePattern + `)` + namePattern + `(` + timePattern + `)?` + changePattern + changePattern + `$`)
 )
 
 // parseRule parses a POSIX TZ string, such as "CET-1CEST,M3.5.0,M10.5.0/3".

@@ -6,11 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/syncsh/syncsh/internal/lazyregexp"
 )
 
 // HostDir is where Unix systems install tzdata.
@@ -22,7 +23,7 @@ var since = time.Date(2010, 1, 1, 0, 0, 0, 0, time.UTC).Unix()
 
 // zoneName matches the names that syncsh.cron accepts. It excludes the copies and local links that
 // hosts install beside the zones, such as posix/ and localtime, which are in lower case.
-var zoneName = regexp.MustCompile(`^[A-Z][\w/+-]*$`)
+var zoneName = lazyregexp.New(`^[A-Z][\w/+-]*$`)
 
 // ErrNoRelease is returned when a directory is missing, or does not say which release it holds, as
 // on Alpine. Compiled zones have no version, so they can't be compared with a cluster's rules.

@@ -8,12 +8,12 @@ package zones
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lazyregexp"
 	"github.com/syncsh/syncsh/scripts"
 )
 
@@ -38,7 +38,7 @@ return {release = %[1]q, since = %d, lines = [[
 `
 )
 
-var releaseName = regexp.MustCompile(`^\d{4}[a-z]+`)
+var releaseName = lazyregexp.New(`^\d{4}[a-z]+`)
 
 // format returns the rules for the given zones. It maps each name to the rest of its line.
 func format(release string, zones map[string]string) Rules {

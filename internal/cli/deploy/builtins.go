@@ -2,12 +2,12 @@ package deploy
 
 import (
 	"errors"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/diag"
+	"github.com/syncsh/syncsh/internal/lazyregexp"
 	"github.com/syncsh/syncsh/luafsm"
 )
 
@@ -60,7 +60,7 @@ func builtInHint(missing []string, rerun Rerun) string {
 }
 
 // objectUse matches a name that is used like an object.
-var objectUse = regexp.MustCompile(`^(\w+)\s*[.:]`)
+var objectUse = lazyregexp.New(`^(\w+)\s*[.:]`)
 
 // missingBuiltIn returns the unknown name that f reports if that is a built-in object's, and otherwise "".
 func missingBuiltIn(f luafsm.Finding, given []command.Script) string {

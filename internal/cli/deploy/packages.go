@@ -1,9 +1,10 @@
 package deploy
 
 import (
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/syncsh/syncsh/internal/lazyregexp"
 )
 
 // PackageFiles maps the deployed names of the packages that the given script files require to the
@@ -22,7 +23,7 @@ func PackageFiles(files []string) map[string]string {
 }
 
 // scriptAndLine matches a position in a message.
-var scriptAndLine = regexp.MustCompile(`[\w./-]+\.lua:\d`)
+var scriptAndLine = lazyregexp.New(`[\w./-]+\.lua:\d`)
 
 // WithFileNames rewrites the positions in an error about the given script files, so that they name
 // the PackageFiles. The cluster knows only the deployed names.

@@ -5,12 +5,12 @@ import (
 	"errors"
 	"maps"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/syncsh/syncsh/internal/api"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lazyregexp"
 	"github.com/syncsh/syncsh/internal/lua/lint"
 	"github.com/syncsh/syncsh/scripts"
 )
@@ -84,7 +84,7 @@ func (p Project) hasOwn(object string) bool {
 }
 
 // missingPrototype matches the errors of the linter and the state machine about an instance.
-var missingPrototype = regexp.MustCompile(`(?m)object "?\w+"?: no script defines (?:methods of )?"?(\w+)"?$`)
+var missingPrototype = lazyregexp.New(`(?m)object "?\w+"?: no script defines (?:methods of )?"?(\w+)"?$`)
 
 // ExplainMissingPrototype adds the command that deploys a built-in prototype to an error that says it is missing.
 func ExplainMissingPrototype(err error) {

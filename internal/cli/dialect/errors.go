@@ -2,12 +2,12 @@ package dialect
 
 import (
 	"cmp"
-	"regexp"
 	"strings"
 
 	lua "github.com/yuin/gopher-lua"
 
 	"github.com/syncsh/syncsh/internal/cli/luatext"
+	"github.com/syncsh/syncsh/internal/lazyregexp"
 	"github.com/syncsh/syncsh/internal/lua/luacode"
 	"github.com/syncsh/syncsh/internal/lua/luastd"
 	"github.com/syncsh/syncsh/luafsm"
@@ -31,7 +31,7 @@ func guard(traceback string) *lua.LFunction {
 var Traced, Untraced = guard(""), guard("none")
 
 // machineError matches gopher-lua's operator errors, including their source position.
-var machineError = regexp.MustCompile(`(?s)^(\S+:\d+:) (?:attempt to index a non-table object\((\w+)\) with key .*|cannot perform \w+ operation between (\w+) and (\w+)|` +
+var machineError = lazyregexp.New(`(?s)^(\S+:\d+:) (?:attempt to index a non-table object\((\w+)\) with key .*|cannot perform \w+ operation between (\w+) and (\w+)|` +
 	`attempt to (call) a non-function object|__unm (undefined)|(attempt to compare \w+ with \w+))$`)
 
 // named rewords a gopher-lua operator error to match the error in replicated code, which

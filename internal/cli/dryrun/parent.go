@@ -8,11 +8,11 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"regexp"
 	"strings"
 	"syscall"
 
 	"github.com/syncsh/syncsh/internal/cli/clierr"
+	"github.com/syncsh/syncsh/internal/lazyregexp"
 	"github.com/syncsh/syncsh/internal/server/memory"
 )
 
@@ -71,7 +71,7 @@ type earlyEnd struct {
 
 // refusedMemory matches what Go's runtime prints when the system refuses it memory. The runtime does not check
 // all of its own allocations, and then reports a bare SIGSEGV. Any other code would panic instead.
-var refusedMemory = regexp.MustCompile(`(?m)^(fatal error|runtime).*(out of memory|cannot allocate memory|failed to create new OS thread|pthread_create failed)|\ASIGSEGV`)
+var refusedMemory = lazyregexp.New(`(?m)^(fatal error|runtime).*(out of memory|cannot allocate memory|failed to create new OS thread|pthread_create failed)|\ASIGSEGV`)
 
 // outcome excuses only a lack of memory. A bug might stop the nodes too, and an interruption, which may reach
 // the child first or alone, must not let --strict deploy.

@@ -2,11 +2,11 @@ package importexport
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/syncsh/syncsh/internal/diag"
+	"github.com/syncsh/syncsh/internal/lazyregexp"
 )
 
 // This file recognizes where another CSV file was appended to the first.
@@ -90,7 +90,7 @@ func (f *csvFile) nameInHeader(cell string) (name string, ok bool) {
 }
 
 // languageCode matches names such as de and pt-BR, which tables of translations also have as values.
-var languageCode = regexp.MustCompile(`^[A-Za-z]{2}([-_][A-Z][A-Za-z]{1,3})?$`)
+var languageCode = lazyregexp.New(`^[A-Za-z]{2}([-_][A-Z][A-Za-z]{1,3})?$`)
 
 // mayBeData reports whether cells that reorder the header could well be a row, as de,en is below
 // en,de. Something must speak for it: the names are language codes, or another row has one of

@@ -2,8 +2,9 @@ package importexport
 
 import (
 	"bufio"
-	"regexp"
 	"strings"
+
+	"github.com/syncsh/syncsh/internal/lazyregexp"
 )
 
 // backslashNull is a missing value in a file with backslash escapes.
@@ -65,12 +66,12 @@ func (r *escapesAsCSV) Read(p []byte) (int, error) {
 // These match a cell that has backslashes, all of which a database could have added.
 var (
 	// textEscapes is for the tab-separated text of PostgreSQL and MySQL.
-	textEscapes = regexp.MustCompile(`^(\\N|[^\\]*(\\[\\0bfnrtv][^\\]*)+)$`)
+	textEscapes = lazyregexp.New(`^(\\N|[^\\]*(\\[\\0bfnrtv][^\\]*)+)$`)
 	// outfileEscapes is for MySQL's INTO OUTFILE, with any delimiter. That has no escapes with
 	// letters, so a path such as C:\new is not mistaken for it.
-	outfileEscapes = regexp.MustCompile(`^[^\\]*(\\[\\0\r\n][^\\]*)+$`)
+	outfileEscapes = lazyregexp.New(`^[^\\]*(\\[\\0\r\n][^\\]*)+$`)
 	// enclosedEscapes is for a cell of INTO OUTFILE that has kept its quotes, because they are not valid CSV.
-	enclosedEscapes = regexp.MustCompile(`^"[^\\"]*(\\[\\0"][^\\"]*)+"$`)
+	enclosedEscapes = lazyregexp.New(`^"[^\\"]*(\\[\\0"][^\\"]*)+"$`)
 )
 
 // mayBeEscaped reports whether a database may have added the backslashes in a cell. unquotedTabs

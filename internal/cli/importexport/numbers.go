@@ -7,12 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
 	"unicode"
 
+	"github.com/syncsh/syncsh/internal/lazyregexp"
 	"github.com/syncsh/syncsh/internal/lua/lualib"
 	"github.com/syncsh/syncsh/internal/lua/luastd"
 )
@@ -21,12 +21,12 @@ import (
 const groupMarks = ".,'’ \u00a0\u202f"
 
 var (
-	decimalNumber = regexp.MustCompile(`^[-+]?(\d+\.?\d*|\.\d+)([eE][-+]?\d+)?$`)
+	decimalNumber = lazyregexp.New(`^[-+]?(\d+\.?\d*|\.\d+)([eE][-+]?\d+)?$`)
 	// groupedOrDecimal matches numbers such as 1,234, whose meaning depends on the locale.
-	groupedOrDecimal = regexp.MustCompile(`^[-+]?[1-9]\d{0,2}[.,]\d{3}$`)
+	groupedOrDecimal = lazyregexp.New(`^[-+]?[1-9]\d{0,2}[.,]\d{3}$`)
 	// groupedDigits matches a whole number in groups of three digits, or of two as in India.
-	groupedDigits = regexp.MustCompile(`^[-+]?[1-9](\d{0,2}([` + groupMarks + `]\d{3})+|\d?(,\d\d)+,\d{3})$`)
-	zeroPadded    = regexp.MustCompile(`^0\d+$`)
+	groupedDigits = lazyregexp.New(`^[-+]?[1-9](\d{0,2}([` + groupMarks + `]\d{3})+|\d?(,\d\d)+,\d{3})$`)
+	zeroPadded    = lazyregexp.New(`^0\d+$`)
 )
 
 var errNotNumber = errors.New("is not a number")

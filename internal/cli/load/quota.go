@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lazyregexp"
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
@@ -22,7 +22,7 @@ const (
 )
 
 // outgrown matches the end of the error for a migrate that exceeds the quota, which is fixed too.
-var outgrown = regexp.MustCompile(`the state would grow to (\d+) bytes, the limit is \d+; ` + raiseAdvice + `$`)
+var outgrown = lazyregexp.New(`the state would grow to (\d+) bytes, the limit is \d+; ` + raiseAdvice + `$`)
 
 // usageOf returns the size and quota of the cluster's state, or nil if they are unknown.
 func usageOf(ctx context.Context, c *client.Client) *wire.Usage {

@@ -3,7 +3,6 @@ package luatext
 import (
 	"errors"
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/yuin/gopher-lua/parse"
 
 	"github.com/syncsh/syncsh/internal/cli/luatable"
+	"github.com/syncsh/syncsh/internal/lazyregexp"
 	"github.com/syncsh/syncsh/internal/lua/luacode"
 	"github.com/syncsh/syncsh/internal/lua/lualib"
 	"github.com/syncsh/syncsh/internal/lua/luatoken"
@@ -52,7 +52,7 @@ func checkPrecision(constant ast.Expr) error {
 }
 
 // decimalNotation matches a decimal number without leading zeros, which belong to an id or mean octal.
-var decimalNotation = regexp.MustCompile(`^[-+]?((0|[1-9]\d*)(\.\d+)?|\.\d+)([eE][-+]?\d+)?$`)
+var decimalNotation = lazyregexp.New(`^[-+]?((0|[1-9]\d*)(\.\d+)?|\.\d+)([eE][-+]?\d+)?$`)
 
 // ParseDecimal parses the argument for a parameter that is declared as a number. Unlike ParseArg, it
 // accepts 19.90, .5 and 1e3. It rejects a number that would lose a digit.

@@ -3,10 +3,10 @@ package luatext
 import (
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lazyregexp"
 )
 
 // A TracedError is an error raised by client code, with its traceback.
@@ -39,7 +39,7 @@ func traceback(err error) string {
 }
 
 // leadingPlace matches the script and the line with which a message or a frame begins.
-var leadingPlace = regexp.MustCompile(`^([^\s:]+:)\d+:`)
+var leadingPlace = lazyregexp.New(`^([^\s:]+:)\d+:`)
 
 // ScriptTraceback returns the traceback of a runtime error in replicated code, if it has a line that the
 // message lacks. It returns "" for a refusal without a position, such as error(text, 0) or error(table).

@@ -5,11 +5,12 @@ import (
 	"fmt"
 	"math"
 	"os"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
 	_ "time/tzdata" // the container image has no time zone rules
+
+	"github.com/syncsh/syncsh/internal/lazyregexp"
 )
 
 var errNoTime = errors.New("neither a timestamp nor an age")
@@ -53,7 +54,7 @@ func parseAge(text string) (time.Duration, bool) {
 }
 
 // meansUTC matches the values of TZ that stand for UTC without naming a file of rules, such as UTC0.
-var meansUTC = regexp.MustCompile(`^:?(UTC|[A-Za-z]{3,}[+-]?0+(:00)*)?$`)
+var meansUTC = lazyregexp.New(`^:?(UTC|[A-Za-z]{3,}[+-]?0+(:00)*)?$`)
 
 // checkLocalZone returns an error for a local time if the zone in TZ could not be loaded. Package time
 // then silently uses UTC.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -17,6 +16,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/luatable"
 	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/lazyregexp"
 	"github.com/syncsh/syncsh/internal/lua/luacode"
 	"github.com/syncsh/syncsh/internal/lua/lualib"
 	"github.com/syncsh/syncsh/internal/lua/luastd"
@@ -311,7 +311,7 @@ type recordError struct {
 	overspent bool
 }
 
-var recordPosition = regexp.MustCompile(`^record:[\d:]+ *`)
+var recordPosition = lazyregexp.New(`^record:[\d:]+ *`)
 
 func (e recordError) Error() string {
 	if e.overspent {

@@ -2,19 +2,19 @@ package repl
 
 import (
 	"context"
-	"regexp"
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lazyregexp"
 )
 
 // actingColumnsMax limits the width of the name in the prompt.
 const actingColumnsMax = 40
 
 // looksLikeLua matches a name that is quoted, or followed by a semicolon, a comment, a call or a field.
-var looksLikeLua = regexp.MustCompile(`^["']|^\[\[|;$|\s--|\s\w+([({"]|[.:]\w)`)
+var looksLikeLua = lazyregexp.New(`^["']|^\[\[|;$|\s--|\s\w+([({"]|[.:]\w)`)
 
 // dotAs implements .as NAME, and .as without a name, which stops acting for a user.
 func dotAs(ctx context.Context, c *Console, name string) error {

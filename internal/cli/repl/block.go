@@ -4,18 +4,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/yuin/gopher-lua/parse"
+
+	"github.com/syncsh/syncsh/internal/lazyregexp"
 )
 
 // indentStep is the number of spaces per open block.
 const indentStep = 2
 
 // closesBlock matches a line that must be unindented by one level.
-var closesBlock = regexp.MustCompile(`^(?:(?:end|else|elseif|until)\b|[})])`)
+var closesBlock = lazyregexp.New(`^(?:(?:end|else|elseif|until)\b|[})])`)
 
 // indentation returns the number of spaces by which to indent the next line, given the
 // lines so far. It returns 0 inside a string literal, where spaces would change the value.

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -18,6 +17,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lazyregexp"
 	"github.com/syncsh/syncsh/internal/lua/lint"
 )
 
@@ -129,7 +129,7 @@ func (r *reloader) adviseMissing() {
 }
 
 // redefinition matches the error for an object that two scripts define, with the newer script first.
-var redefinition = regexp.MustCompile(`([^\s:]+):[\d:]+ object \w+ is already defined at ([^\s:]+):`)
+var redefinition = lazyregexp.New(`([^\s:]+):[\d:]+ object \w+ is already defined at ([^\s:]+):`)
 
 // adviseRename prints the remedy if a reload has failed because the cluster still has a script whose file is gone.
 func (r *reloader) adviseRename(ctx context.Context, failed error, scripts []command.Script) {

@@ -1,8 +1,9 @@
 package repl
 
 import (
-	"regexp"
 	"strings"
+
+	"github.com/syncsh/syncsh/internal/lazyregexp"
 )
 
 // secretName matches the end of a name such as db_password or apiKey. It does not match a
@@ -10,7 +11,7 @@ import (
 const secretName = `(?:password|passwd|passphrase|secret|token|authorization|(?:\b|_)(?:pass|pwd)|(?:access|api|auth|private|secret)[_-]?key)[0-9]*`
 
 // secret matches input that probably contains a credential.
-var secret = regexp.MustCompile(`(?i)` + strings.Join([]string{
+var secret = lazyregexp.New(`(?i)` + strings.Join([]string{
 	secretName + `["']?\]?\s*[~=,(]+\s*(?:["'0-9]|\[=*\[)`,   // a Lua literal
 	secretName + `\\?["']\s*:\s*\\?["'0-9]`,                  // JSON
 	`(?:` + secretName + `|cookie): +[^\s"']`,                // a header line, or YAML

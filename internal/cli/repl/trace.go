@@ -2,12 +2,12 @@ package repl
 
 import (
 	"context"
-	"regexp"
 	"strconv"
 	"strings"
 
 	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lazyregexp"
 )
 
 // TraceFlags are the flags of a trace or profile.
@@ -57,7 +57,7 @@ func withoutHistory(_ context.Context, _ *Console, index uint64, _ TraceFlags) e
 }
 
 // traceFlag matches a flag before or after the call, where Lua would take it for a comment.
-var traceFlag = regexp.MustCompile(`^--(?:all|depth[ =](\d{1,4}))(?:\s+|$)|\s+--(?:all|depth[ =](\d{1,4}))$`)
+var traceFlag = lazyregexp.New(`^--(?:all|depth[ =](\d{1,4}))(?:\s+|$)|\s+--(?:all|depth[ =](\d{1,4}))$`)
 
 func cutTraceFlags(arg string) (f TraceFlags, rest string, err error) {
 	for m := traceFlag.FindStringSubmatchIndex(arg); m != nil; m = traceFlag.FindStringSubmatchIndex(arg) {

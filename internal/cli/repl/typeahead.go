@@ -3,13 +3,14 @@ package repl
 import (
 	"bytes"
 	"io"
-	"regexp"
 	"strings"
 	"sync/atomic"
 	"unicode"
 	"unicode/utf8"
 
 	"github.com/chzyer/readline"
+
+	"github.com/syncsh/syncsh/internal/lazyregexp"
 )
 
 // typeahead filters terminal input for readline. A Ctrl-D typed while code is running
@@ -150,7 +151,7 @@ func pastedText(text string) string {
 
 // layoutTab matches a tab that indents or aligns code. It identifies a paste that is shorter
 // than pasteMin; other short input may be keys that a slow connection delivered together.
-var layoutTab = regexp.MustCompile(`[\r\n]\t+[^\t]|\t(=|--)`)
+var layoutTab = lazyregexp.New(`[\r\n]\t+[^\t]|\t(=|--)`)
 
 // fold replaces each long run of printable text with a single placeholder key. In a paste it
 // also replaces each run with a tab, which readline would take for the Tab key.

@@ -5,16 +5,16 @@ package shell
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lazyregexp"
 )
 
 // mismatchLine matches the start of a line about one mismatch, which has the name of its object.
-var mismatchLine = regexp.MustCompile(`(?m)^  (\w+)[.\[:]`)
+var mismatchLine = lazyregexp.New(`(?m)^  (\w+)[.\[:]`)
 
 // BlockingObjects returns the prototypes whose data, or whose instances' data, has made a deploy fail with err.
 func BlockingObjects(err error, d *command.Description) (prototypes []command.Object) {

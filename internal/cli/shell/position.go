@@ -12,13 +12,14 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lazyregexp"
 )
 
 // placeColumnsMax is the length of the longest source line that is shown with an error.
 const placeColumnsMax = 200
 
 // placeName matches a source position in a message: script, line and optional column.
-var placeName = regexp.MustCompile(`([A-Za-z0-9_.-]+):(\d+)(?::(\d+))?:`)
+var placeName = lazyregexp.New(`([A-Za-z0-9_.-]+):(\d+)(?::(\d+))?:`)
 
 // DeployPlace returns a newline and the source excerpt for a deploy error, to be appended
 // to its message. It returns "" for other errors.
@@ -79,7 +80,7 @@ func PlaceOf(err error, input string, d *command.Description) string {
 	return out
 }
 
-var quotedName = regexp.MustCompile(`'([A-Za-z0-9_]+)'`)
+var quotedName = lazyregexp.New(`'([A-Za-z0-9_]+)'`)
 
 // columnOf guesses the column of a run-time error. If the message quotes a name that occurs
 // exactly once in the line, it returns that name's column. Otherwise, it returns the first

@@ -1,14 +1,15 @@
 package shell
 
 import (
-	"regexp"
 	"strings"
+
+	"github.com/syncsh/syncsh/internal/lazyregexp"
 )
 
 const traceLinesMax = 20
 
 // traceLine matches a Lua frame in a gopher-lua traceback.
-var traceLine = regexp.MustCompile(`^\t([^\[\s][^:]*):(\d+): in (.*)$`)
+var traceLine = lazyregexp.New(`^\t([^\[\s][^:]*):(\d+): in (.*)$`)
 
 // luaTrace reduces a traceback to the user's code, one frame per line, innermost first. It
 // omits Go functions and the top level of interactive input.

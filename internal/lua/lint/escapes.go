@@ -2,17 +2,17 @@ package lint
 
 import (
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 	"unicode/utf8"
 
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/diag"
+	"github.com/syncsh/syncsh/internal/lazyregexp"
 	"github.com/syncsh/syncsh/internal/lua/luatoken"
 )
 
-var escape = regexp.MustCompile(`(?s)\\(?:x[[:xdigit:]]{2}|u\{[[:xdigit:]]+\}|u[[:xdigit:]]{4}|.)`)
+var escape = lazyregexp.New(`(?s)\\(?:x[[:xdigit:]]{2}|u\{[[:xdigit:]]+\}|u[[:xdigit:]]{4}|.)`)
 
 // escapes reports a backslash before a letter that is no escape in Lua 5.1, such as the \x, \u
 // and \z of later versions, or before a special character of patterns. Lua 5.1 drops the

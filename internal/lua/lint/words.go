@@ -2,12 +2,12 @@ package lint
 
 import (
 	"reflect"
-	"regexp"
 	"strings"
 
 	"github.com/yuin/gopher-lua/ast"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lazyregexp"
 )
 
 // Words holds the identifiers that a script mentions.
@@ -148,7 +148,7 @@ func holdsMethods(table ast.Expr) bool {
 }
 
 // methodDefinition finds a replicated method or a query in a script that doesn't parse.
-var methodDefinition = regexp.MustCompile(`\.(replicated|query):|\bfunction\s+\w+\.(replicated|query)\.`)
+var methodDefinition = lazyregexp.New(`\.(replicated|query):|\bfunction\s+\w+\.(replicated|query)\.`)
 
 // DefinesObjects reports whether a script defines objects, and so must be deployed.
 func DefinesObjects(source string) bool {

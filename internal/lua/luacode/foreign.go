@@ -2,10 +2,10 @@ package luacode
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/syncsh/syncsh/internal/lazyregexp"
 	"github.com/syncsh/syncsh/internal/stable"
 	"github.com/yuin/gopher-lua/ast"
 	"github.com/yuin/gopher-lua/parse"
@@ -20,27 +20,27 @@ var foreignSigns = []struct{ sign, use string }{
 // foreignForms lists constructs from other languages and their Lua equivalents. An entry
 // applies if its pattern matches at or next to the syntax error.
 var foreignForms = []struct {
-	form *regexp.Regexp
+	form *lazyregexp.Regexp
 	use  string
 }{
-	{regexp.MustCompile(`\bis\s+not\b`), "write x ~= nil"},
-	{regexp.MustCompile(`\bnot\s+in\b`), "t[k] == nil tells whether t lacks a key"},
-	{regexp.MustCompile(`[=(,][^=(,\n]*\S\s+if\s.*\selse\b`), "a choice is written a and b or c"},
-	{regexp.MustCompile(`\bfunction\b[^()]*\([^()]*=`), "a parameter has no default: write n = n or 1 in the function"},
-	{regexp.MustCompile(`["']\s*%\s*\([^()]*`), `write ("%d %s"):format(a, b)`},
-	{regexp.MustCompile(`["']\s*\.\s*join\b`), `write table.concat(t, ", ")`},
-	{regexp.MustCompile(`["']\s*[.:]\s*[a-z]+\(`), `write ("abc"):upper()`},
-	{regexp.MustCompile(`["']\s*\[`), `write ("abc"):sub(1, 1)`},
+	{lazyregexp.New(`\bis\s+not\b`), "write x ~= nil"},
+	{lazyregexp.New(`\bnot\s+in\b`), "t[k] == nil tells whether t lacks a key"},
+	{lazyregexp.New(`[=(,][^=(,\n]*\S\s+if\s.*\selse\b`), "a choice is written a and b or c"},
+	{lazyregexp.New(`\bfunction\b[^()]*\([^()]*=`), "a parameter has no default: write n = n or 1 in the function"},
+	{lazyregexp.New(`["']\s*%\s*\([^()]*`), `write ("%d %s"):format(a, b)`},
+	{lazyregexp.New(`["']\s*\.\s*join\b`), `write table.concat(t, ", ")`},
+	{lazyregexp.New(`["']\s*[.:]\s*[a-z]+\(`), `write ("abc"):upper()`},
+	{lazyregexp.New(`["']\s*\[`), `write ("abc"):sub(1, 1)`},
 }
 
 var (
-	foreignField = regexp.MustCompile(`[{,]\s*["']?\w+["']?\s*:\s*["']?\w*["']?`)
+	foreignField = lazyregexp.New(`[{,]\s*["']?\w+["']?\s*:\s*["']?\w*["']?`)
 	// foreignBlock matches a Python block header, but not the end of a label (::top::).
-	foreignBlock = regexp.MustCompile(`\b(if|elif|elseif|else|while|for|try)\b(?:[^;]*?[^:;])??:(?:\s|$)`)
-	luaBlock     = regexp.MustCompile(`\b(?:then|do)\b`)
-	firstWord    = regexp.MustCompile(`^\w+`)
+	foreignBlock = lazyregexp.New(`\b(if|elif|elseif|else|while|for|try)\b(?:[^;]*?[^:;])??:(?:\s|$)`)
+	luaBlock     = lazyregexp.New(`\b(?:then|do)\b`)
+	firstWord    = lazyregexp.New(`^\w+`)
 	// notCode matches strings and comments, including unterminated long ones.
-	notCode = regexp.MustCompile(`"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'|(?:--)?\[(?:\[(?s:.*?)(?:\]\]|\z)|=+\[(?s:.*?)(?:\]=+\]|\z))|--[^\n]*`)
+	notCode = lazyregexp.New(`"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])*'|(?:--)?\[(?:\[(?s:.*?)(?:\]\]|\z)|=+\[(?s:.*?)(?:\]=+\]|\z))|--[^\n]*`)
 )
 
 // hintBytesMax limits how much source is examined for a hint.
@@ -94,7 +94,7 @@ func SignHint(source string, line, column int) string {
 	for last+1 < len(code) && isWord(code[last]) && isWord(code[last+1]) {
 		last++
 	}
-	near := func(form *regexp.Regexp) bool {
+	near := func(form *lazyregexp.Regexp) bool {
 		return slices.ContainsFunc(form.FindAllStringIndex(code, -1), func(m []int) bool {
 			return m[0] <= last && first <= m[1] && !luaBlock.MatchString(code[m[0]:m[1]])
 		})

@@ -2,23 +2,24 @@ package luacode
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
+
+	"github.com/syncsh/syncsh/internal/lazyregexp"
 )
 
 // newerSyntax lists what Lua 5.3 and 5.4 have added, with its replacement. An entry applies if the first
 // group of its pattern includes the position of the syntax error.
 var newerSyntax = []struct {
-	form *regexp.Regexp
+	form *lazyregexp.Regexp
 	use  string
 }{
-	{regexp.MustCompile(`(?:^|[^&])(&)(?:[^&]|$)`), withBit32("band(a, b)")},
-	{regexp.MustCompile(`(?:^|[^|])(\|)(?:[^|]|$)`), withBit32("bor(a, b)")},
-	{regexp.MustCompile(`(~)(?:[^=]|$)`), withBit32("bxor(a, b) or .bnot(a)")},
-	{regexp.MustCompile(`(<<)`), withBit32("lshift(a, n)")},
-	{regexp.MustCompile(`(>>)`), withBit32("rshift(a, n)")},
-	{regexp.MustCompile(`(<const>)`), "leave it out"},
-	{regexp.MustCompile(`(<close>)`), "close the value yourself"},
+	{lazyregexp.New(`(?:^|[^&])(&)(?:[^&]|$)`), withBit32("band(a, b)")},
+	{lazyregexp.New(`(?:^|[^|])(\|)(?:[^|]|$)`), withBit32("bor(a, b)")},
+	{lazyregexp.New(`(~)(?:[^=]|$)`), withBit32("bxor(a, b) or .bnot(a)")},
+	{lazyregexp.New(`(<<)`), withBit32("lshift(a, n)")},
+	{lazyregexp.New(`(>>)`), withBit32("rshift(a, n)")},
+	{lazyregexp.New(`(<const>)`), "leave it out"},
+	{lazyregexp.New(`(<close>)`), "close the value yourself"},
 }
 
 func withBit32(call string) string { return `write require("bit32").` + call + ", for 32 bits" }

@@ -1,11 +1,11 @@
 package signature
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lazyregexp"
 )
 
 // A script holds the annotations of one source.
@@ -148,7 +148,7 @@ func words(code string) []string {
 	return strings.FieldsFunc(code, func(r rune) bool { return r >= 0x80 || !isNamePart(byte(r)) })
 }
 
-var literalCall = regexp.MustCompile(`\b(require|object)\s*\(?\s*["']([^"']+)["']\s*(,\s*["'])?`)
+var literalCall = lazyregexp.New(`\b(require|object)\s*\(?\s*["']([^"']+)["']\s*(,\s*["'])?`)
 
 // arguments returns the string literals that the script passes to a function, "require" or
 // "object". It omits objects that take their methods from another.

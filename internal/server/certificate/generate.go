@@ -9,9 +9,10 @@ import (
 	"encoding/pem"
 	"fmt"
 	"net"
-	"regexp"
 	"slices"
 	"time"
+
+	"github.com/syncsh/syncsh/internal/lazyregexp"
 )
 
 const (
@@ -26,9 +27,9 @@ const (
 var (
 	// hostName allows underscores, which names of containers often have. OpenSSL matches a
 	// wildcard only if two labels follow it.
-	hostName = regexp.MustCompile(`^(\*\.\w[\w-]{0,62}\.)?(\w[\w-]{0,62}\.)*\w[\w-]{0,62}$`)
+	hostName = lazyregexp.New(`^(\*\.\w[\w-]{0,62}\.)?(\w[\w-]{0,62}\.)*\w[\w-]{0,62}$`)
 	// digitsAndDots matches a mistyped IPv4 address, which would pass as a host name.
-	digitsAndDots = regexp.MustCompile(`^[0-9.]+$`)
+	digitsAndDots = lazyregexp.New(`^[0-9.]+$`)
 )
 
 // A Pair is a certificate, followed by that of its issuer, and its private key, in PEM.

@@ -6,11 +6,11 @@ import (
 	"encoding/base64"
 	"fmt"
 	"os"
-	"regexp"
 	"strings"
 
 	"github.com/go-jose/go-jose/v4"
 
+	"github.com/syncsh/syncsh/internal/lazyregexp"
 	"github.com/syncsh/syncsh/internal/textfile"
 )
 
@@ -18,7 +18,7 @@ import (
 const secretBytesMin = 32
 
 // keyType matches the field that an asymmetric JSON Web Key has.
-var keyType = regexp.MustCompile(`"kty"\s*:\s*"(RSA|EC|OKP)"`)
+var keyType = lazyregexp.New(`"kty"\s*:\s*"(RSA|EC|OKP)"`)
 
 // readSecrets returns the secrets in a file, which has one on each line.
 func readSecrets(file string) ([]jose.JSONWebKey, error) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lazyregexp"
 	"github.com/syncsh/syncsh/internal/loglimit"
 	"github.com/syncsh/syncsh/internal/lua/lualib"
 	"github.com/syncsh/syncsh/luafsm"
@@ -66,7 +67,7 @@ func failedAt(f luafsm.Failure) string {
 }
 
 // position matches the source position at the start of a script's error message.
-var position = regexp.MustCompile(`^[^\s:]+(:\d+)+: `)
+var position = lazyregexp.New(`^[^\s:]+(:\d+)+: `)
 
 // redact removes argument values from an error message. It replaces each string and number
 // found in the encoded args with "?", and drops the source position. It does not recognize

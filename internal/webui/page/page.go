@@ -19,9 +19,10 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
-	"regexp"
 	"strings"
 	"time"
+
+	"github.com/syncsh/syncsh/internal/lazyregexp"
 )
 
 //go:embed *.html *.css *.js console
@@ -29,7 +30,7 @@ var files embed.FS
 
 // include matches a comment that is replaced with a file's content. Styles and the playground's
 // script are inline, so that a page's policy can name them by their hashes.
-var include = regexp.MustCompile(`/\* include (\S+) \*/\n`)
+var include = lazyregexp.New(`/\* include (\S+) \*/\n`)
 
 // assemble returns an embedded file with its includes expanded.
 func assemble(name string) string {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -17,6 +16,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lazyregexp"
 )
 
 const (
@@ -135,7 +135,7 @@ func (p *Prompt) add(kind, text string) {
 }
 
 // replAdvice matches the parts of messages that advise what only the REPL and the command line have.
-var replAdvice = regexp.MustCompile(`, or repair the data with \.exec|; \.all shows everything, \.page opens a pager|; use --json to see everything|'\.load \w+' in the REPL or `)
+var replAdvice = lazyregexp.New(`, or repair the data with \.exec|; \.all shows everything, \.page opens a pager|; use --json to see everything|'\.load \w+' in the REPL or `)
 
 // WithoutREPLAdvice returns a message as a page shows it.
 func WithoutREPLAdvice(text string) string { return replAdvice.ReplaceAllString(text, "") }
