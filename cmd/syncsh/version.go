@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"regexp"
 	"runtime"
 	"runtime/debug"
 	"strings"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/cli/render"
 	"github.com/syncsh/syncsh/internal/cli/tty"
+	"github.com/syncsh/syncsh/internal/lazyregexp"
 	"github.com/syncsh/syncsh/luafsm"
 )
 
@@ -33,7 +33,7 @@ func init() {
 }
 
 // pseudoVersion matches the time and commit in the module version of an untagged commit.
-var pseudoVersion = regexp.MustCompile(`\d{14}-([0-9a-f]{8})`)
+var pseudoVersion = lazyregexp.New(`\d{14}-([0-9a-f]{8})`)
 
 // buildVersion adds to a release number what Go's module version says about the source: the
 // commit of a development build, and whether there were uncommitted changes.
@@ -51,8 +51,9 @@ func buildVersion(release, module string) string {
 	return release + "+" + strings.Join(details, ".")
 }
 
-func versionText() string {
-	return fmt.Sprintf("syncsh %s, %s, %s/%s, machine version %d", version, runtime.Version(), runtime.GOOS, runtime.GOARCH, luafsm.MachineVersion)
+func printVersion() error {
+	_, err := fmt.Fprintf(tty.Stdout, "syncsh %s, %s, %s/%s, machine version %d\n", version, runtime.Version(), runtime.GOOS, runtime.GOARCH, luafsm.MachineVersion)
+	return err
 }
 
 func newVersion() *cobra.Command {
@@ -68,8 +69,7 @@ func newVersion() *cobra.Command {
 					"version": version, "go": runtime.Version(), "os": runtime.GOOS, "arch": runtime.GOARCH, "machine": luafsm.MachineVersion,
 				})
 			}
-			_, err := fmt.Fprintln(tty.Stdout, versionText())
-			return err
+			return printVersion()
 		},
 	}
 	cmd.Flags().BoolVar(&json, "json", false, "print JSON")
