@@ -37,12 +37,14 @@ func newWords() Words {
 
 // WordsOf parses a script and collects its identifiers. It fails only on a syntax error.
 func WordsOf(source string) (Words, error) {
-	w := newWords()
 	stmts, err := statements(source)
-	if err == nil {
-		w.visit(reflect.ValueOf(stmts))
-	}
-	return w, err
+	return wordsIn(stmts), err
+}
+
+func wordsIn(stmts []ast.Stmt) Words {
+	w := newWords()
+	w.visit(reflect.ValueOf(stmts))
+	return w
 }
 
 // statements parses any Lua file, without the limits of a deployed script.
@@ -170,8 +172,7 @@ func (w *Words) defineObjects(source string) bool {
 
 // onlyInstances reports whether a script consists of calls such as object("hits", "counter"). Client
 // scripts create instances too, but those do something else as well.
-func onlyInstances(source string) bool {
-	stmts, _ := statements(source)
+func onlyInstances(stmts []ast.Stmt) bool {
 	for _, s := range stmts {
 		var value ast.Expr
 		if call, ok := s.(*ast.FuncCallStmt); ok {
