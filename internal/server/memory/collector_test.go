@@ -37,6 +37,16 @@ func TestHeadroomShrinksAsTheHeapGrows(t *testing.T) {
 	}
 }
 
+func TestRaisedFloorLeavesLargeHeapsAlone(t *testing.T) {
+	const mib = 1 << 20
+	c := &Collector{floor: commandFloor, mayDouble: true}
+	for live, want := range map[int64]int{mib: 400, 4 * mib: 300, 8 * mib: 100, 1024 * mib: 100} {
+		if got := gcPercent(live, c.goal(live)); got != want {
+			t.Errorf("%d live bytes: GOGC %d, want %d", live, got, want)
+		}
+	}
+}
+
 // The garbage from before a pause is collected, so that the paused work can reuse its memory.
 func TestPauseBeginsWithACollection(t *testing.T) {
 	const garbage = 64 << 20
