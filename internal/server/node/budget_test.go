@@ -57,12 +57,14 @@ func TestLimitsSumToLessThanTheMemory(t *testing.T) {
 			sum := n.machine.Load().CallBytes
 			onLoop(n, func(l *loop) {
 				for _, pool := range l.memory(0) {
-					// The memory pool named "versions" holds old versions of the state that readers
-					// still use. Its reported limit includes memory borrowed from the state's own
-					// quota. Use the limit without the borrowed part, so that this memory is not
-					// counted twice.
-					if pool.Name == "versions" {
-						pool.Limit = l.budget.Versions
+					// These limits include memory that is borrowed from the quota or from code_bytes. Leave
+					// that out, so that it is not counted twice.
+					own := map[string]int64{
+						"versions": l.budget.Versions, "connections": l.budget.Connections,
+						"watches": l.budget.Watches, "descriptions": l.budget.Descriptions,
+					}
+					if limit, borrows := own[pool.Name]; borrows {
+						pool.Limit = limit
 					}
 					sum += pool.Limit
 					if pool.Limit <= 0 {
@@ -74,6 +76,35 @@ func TestLimitsSumToLessThanTheMemory(t *testing.T) {
 				t.Errorf("data %q: the limits take %d of %d bytes", data, sum, memory)
 			}
 		}
+	}
+}
+
+// The share of code_bytes costs clients nothing, and leaves room for a raised setting, until scripts use it.
+func TestUnusedCodeBytesAreLent(t *testing.T) {
+	const percent = 512 << 20 / 100
+	n, cl := startTallyNode(t, Config{Memory: 512 << 20})
+	awaitQuota(t, n)
+	limitsAre := func(connections, watches int64) bool {
+		return holderUsage(n, "connections").Limit == connections && holderUsage(n, "watches").Limit == watches
+	}
+	if !limitsAre(10*(percent/2), 3*percent) || n.connectionsMax() != 819 {
+		t.Errorf("with small scripts: %+v, %+v", holderUsage(n, "connections"), holderUsage(n, "watches"))
+	}
+	awaitCondition(t, "the sum of the limits", func() bool { return n.limits.Load() != nil })
+	before := n.limits.Load().bytes
+	if err := cl.SetSetting(t.Context(), "call_bytes", 40<<20); err != nil {
+		t.Fatal(err)
+	}
+	awaitCondition(t, "the setting", func() bool { return n.limits.Load().bytes > before+8<<20 })
+	if total := n.limits.Load(); total.bytes > 512<<20 {
+		t.Errorf("with small scripts, the limits take %d bytes", total.bytes)
+	}
+
+	deployNamed(t, cl, "large.lua", `return {("x"):rep(8e6), ("y"):rep(8e6)}`) // most of code_bytes
+	awaitCondition(t, "the limits", func() bool { return n.limits.Load().bytes > 512<<20 && holderUsage(n, "code").Bytes > 60e6 })
+	code := holderUsage(n, "code")
+	if !limitsAre(n.budget.Connections+code.Limit-code.Bytes, n.budget.Watches) {
+		t.Errorf("with %+v: %+v, %+v", code, holderUsage(n, "connections"), holderUsage(n, "watches"))
 	}
 }
 
