@@ -5,7 +5,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 )
 
-// A timerStore is the part of the timerTable that scripts reach too. Its methods insert and remove are
+// A timerStore is the part of the timerTable that scripts reach too. Its methods insert and erase are
 // the only ways into and out of the sections of timers, so the indexes always agree with those.
 //
 // Scripts are charged for these writes. Changing them needs a new machine version.
@@ -46,32 +46,49 @@ func (s timerStore) insert(t placedTimer) {
 // remove deletes a timer from a section and from the indexes, and returns its record, which only a malformed
 // dump lacks. entry is what the section has under the id: a pending timer's timeKey, or any other's record.
 func (s timerStore) remove(name string, id int64, entry lua.LValue) *state.Table {
-	section := s.store.Section(name)
-	must(section.Set(lua.LNumber(id), lua.LNil))
+	record := recordAt(s.store.Section(name), entry)
+	s.erase(placedTimer{id: id, section: name, record: record}, entry)
+	return record
+}
+
+// erase is remove for a timer whose record has been looked up.
+func (s timerStore) erase(t placedTimer, entry lua.LValue) {
+	section := s.store.Section(t.section)
+	must(section.Set(lua.LNumber(t.id), lua.LNil))
 	if key, pending := entry.(lua.LString); pending {
-		entry = section.Get(nil, key)
 		must(section.SetString(string(key), lua.LNil))
 	}
-	record, ok := state.TableOf(entry)
-	if ok {
-		s.index(placedTimer{id: id, section: name, record: record}, false)
+	if t.record != nil {
+		s.index(t, false)
 	}
+}
+
+// recordAt returns the record that the entry under a timer's id is or names, or nil.
+func recordAt(section *state.Table, entry lua.LValue) *state.Table {
+	if key, pending := entry.(lua.LString); pending {
+		entry = section.Get(nil, key)
+	}
+	record, _ := state.TableOf(entry)
 	return record
+}
+
+// find returns the timer with the given id, without its due time, and the entry under that id. The record is nil
+// if there is none.
+func (s timerStore) find(id int64) (t placedTimer, entry lua.LValue) {
+	for _, name := range []string{sectionTimers, sectionParked, sectionFailed} {
+		section := s.store.Section(name)
+		entry := section.Get(nil, lua.LNumber(id))
+		if record := recordAt(section, entry); record != nil {
+			return placedTimer{id: id, section: name, record: record}, entry
+		}
+	}
+	return placedTimer{id: id}, lua.LNil
 }
 
 // record returns a timer's record and the section that has it, or nil and "".
 func (s timerStore) record(id int64) (record *state.Table, section string) {
-	for _, section := range []string{sectionTimers, sectionParked, sectionFailed} {
-		timers := s.store.Section(section)
-		value := timers.Get(nil, lua.LNumber(id))
-		if key, pending := value.(lua.LString); pending {
-			value = timers.Get(nil, key)
-		}
-		if record, ok := state.TableOf(value); ok {
-			return record, section
-		}
-	}
-	return nil, ""
+	t, _ := s.find(id)
+	return t.record, t.section
 }
 
 // take removes the timer with the given id from any section, and returns it. The record is nil if there is none.
