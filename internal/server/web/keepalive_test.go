@@ -19,7 +19,7 @@ import (
 
 const reportScript = `local R = object "report"
 function R.query:quick() return 1 end
-function R.query:endless() while true do end end
+function R.query:endless() while true do pcall(type, 1) end end
 function R.query:held() for i = 1, 10000 do end print("held") end`
 
 // frontEnds are the servers that a client may send its queries to. Each uses the first node.
@@ -57,7 +57,7 @@ func TestSlowQueryOutlastsTheTimeout(t *testing.T) {
 			c.AwaitHealthy()
 			admin := c.Dial(client.Config{})
 			cluster.Deploy(t, admin, "report.lua", reportScript)
-			// A fast host would use up the default budget before the timeout.
+			// A fast host would use up the default budget before the timeout, and an empty loop even this one.
 			if err := admin.SetSetting(t.Context(), "query_instructions", 2e9); err != nil {
 				t.Fatal(err)
 			}
