@@ -53,13 +53,13 @@ func (w *Watch) replay(v *luafsm.Version) []byte {
 			r.Last = max(r.Last, w.spec.After)
 		}
 	}
-	return command.AppendOK(nil, index, wire.AppendReplay(nil, r))
+	return wire.AppendReplay(command.AppendOKHead(nil, index), r)
 }
 
 // replayPage returns as many of the events after seq as fit in one response. It decodes no
 // others, since a subscriber that is far behind requests one page after another.
 func (w *Watch) replayPage(v *luafsm.Version, seq uint64) wire.Replay {
-	var r wire.Replay
+	r := wire.Replay{Events: make([]wire.Event, 0, min(v.LastEvent()-seq, replayEventsMax))}
 	bytes := 0
 	for e := range v.Events(seq) {
 		if len(r.Events) == replayEventsMax || bytes > replayBytesMax || e.Seq-seq > replayScanMax {
