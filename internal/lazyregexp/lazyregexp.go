@@ -45,10 +45,6 @@ func (r *Regexp) Find(b []byte) []byte {
 	return r.compiled().Find(b)
 }
 
-func (r *Regexp) FindIndex(b []byte) []int {
-	return r.compiled().FindIndex(b)
-}
-
 func (r *Regexp) FindSubmatch(b []byte) [][]byte {
 	return r.compiled().FindSubmatch(b)
 }
@@ -89,10 +85,6 @@ func (r *Regexp) FindAllStringSubmatchIndex(s string, n int) [][]int {
 	return r.compiled().FindAllStringSubmatchIndex(s, n)
 }
 
-func (r *Regexp) ReplaceAll(src, repl []byte) []byte {
-	return r.compiled().ReplaceAll(src, repl)
-}
-
 func (r *Regexp) ReplaceAllString(src, repl string) string {
 	return r.compiled().ReplaceAllString(src, repl)
 }
@@ -103,10 +95,6 @@ func (r *Regexp) ReplaceAllStringFunc(src string, repl func(string) string) stri
 
 func (r *Regexp) ExpandString(dst []byte, template, src string, match []int) []byte {
 	return r.compiled().ExpandString(dst, template, src, match)
-}
-
-func (r *Regexp) Split(s string, n int) []string {
-	return r.compiled().Split(s, n)
 }
 
 func (r *Regexp) SubexpIndex(name string) int {
