@@ -61,8 +61,8 @@ func underFaults(conf *service.Config) {
 // A gatedStore hangs on command, as a mount does whose server is gone.
 type gatedStore struct{ backup.Store }
 
+// Warnings concerns only the settings, so it doesn't access the destination.
 func (s gatedStore) Warnings() []string {
-	faults.Backups.Pass()
 	return backup.SettingsWarnings(s.Store)
 }
 
