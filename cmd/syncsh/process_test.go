@@ -146,13 +146,8 @@ func exitsWithTimeout(t *testing.T, timeout string) bool {
 		t.Log(cmd.Wait(), &stderr)
 		return false
 	}
-	if !p.Signal(syscall.SIGSTOP) {
+	if !p.Freeze() {
 		t.Fatal(p.Crash())
-	}
-	// Wait until the node's process has really stopped. Signals are asynchronous, so it could
-	// otherwise still respond to the next call.
-	if _, err := syscall.Wait4(p.Pid(), nil, syscall.WUNTRACED, nil); err != nil {
-		t.Fatal(err)
 	}
 	if _, err := io.WriteString(in, "counter:inc()\n"); err != nil {
 		t.Fatal(err)

@@ -60,7 +60,7 @@ func TestLoadBalancer(t *testing.T) {
 	})
 	t.Run("frozen", func(t *testing.T) {
 		r := startBalancedRun(t, dir, atLeader)
-		r.first.Signal(syscall.SIGSTOP)
+		r.first.Freeze()
 		r.awaitRecovery()
 		r.first.Signal(syscall.SIGCONT) // it now reads the attempts that the clients have repeated elsewhere
 		r.awaitNodesReady(r.nodes...)

@@ -85,7 +85,7 @@ func failOverAfterExpiry(t *testing.T) {
 	}
 
 	time.Sleep(expiredAfter)
-	leader.Signal(syscall.SIGSTOP)
+	leader.Freeze()
 	callAll("in the failover")
 	leader.Signal(syscall.SIGCONT)
 	c.awaitEqual(3)

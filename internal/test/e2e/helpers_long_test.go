@@ -51,7 +51,7 @@ func (r *helperRun) freezeAll() {
 	r.available.Lock()
 	defer r.available.Unlock()
 	for _, p := range r.nodes {
-		p.Signal(syscall.SIGSTOP)
+		p.Freeze()
 	}
 	time.Sleep(longFault)
 	for _, p := range r.nodes {
@@ -62,7 +62,7 @@ func (r *helperRun) freezeAll() {
 
 func (r *helperRun) freeze(p *process) {
 	r.avoid(p)
-	p.Signal(syscall.SIGSTOP)
+	p.Freeze()
 	r.awaitWorkingDuringFault("the freeze of " + p.Name)
 	p.Signal(syscall.SIGCONT)
 	r.awaitHealthy(3)

@@ -87,7 +87,7 @@ function V.query:get() return self.value end`)
 		connections = append(connections, spy)
 	}
 
-	follower.Signal(syscall.SIGSTOP)
+	follower.Freeze()
 	r.must(r.directClient.RemoveUser(r.t.Context(), "spy"))
 	r.call("vault", "set", secret)
 	var reading sync.WaitGroup

@@ -544,7 +544,7 @@ func (r *helperRun) runFaultRound(random *rand.Rand) {
 		}},
 		{"pause", func() {
 			p := r.pickVictim(random)
-			p.Signal(syscall.SIGSTOP)
+			p.Freeze()
 			time.Sleep(randomDurationInTTLs(0.5, 1.2))
 			p.Signal(syscall.SIGCONT)
 			r.awaitHealthy(3)

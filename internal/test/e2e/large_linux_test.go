@@ -245,7 +245,7 @@ func (r *largeRun) replace(p, leader *process) {
 	noError(r.t, os.Rename(p.data, p.data+"-lost"))
 	p.start(r.t)
 	r.await("a transfer to "+p.Name, func() bool { return partialSnapshotBytes(p) > 0 })
-	p.Signal(syscall.SIGSTOP)
+	p.Freeze()
 	r.awaitSnapshots(leader, snapshotsWritten(leader)+1)
 	p.Signal(syscall.SIGCONT)
 	r.awaitTolerance()

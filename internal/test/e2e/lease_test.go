@@ -47,7 +47,7 @@ func TestLeaseOfAPausedLeader(t *testing.T) {
 		if v, err := reader.Query(ctx, "counter", "get"); err != nil || v[0] != int64(2*round+1) {
 			t.Fatalf("read by lease: %v, %v", v, err)
 		}
-		if !leader.Signal(syscall.SIGSTOP) {
+		if !leader.Freeze() {
 			t.Fatal(leader.Crash())
 		}
 		v, err := writer.Call(ctx, "counter", "inc")

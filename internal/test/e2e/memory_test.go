@@ -321,7 +321,7 @@ func TestMemory(t *testing.T) {
 			pause := func() bool {
 				s.startSnapshot(p)
 				time.Sleep(headStart)
-				return p.Signal(syscall.SIGSTOP)
+				return p.Freeze()
 			}
 			s.fallBehind(p, pause, func() { p.Signal(syscall.SIGCONT) })
 			awaitInstall()

@@ -113,7 +113,7 @@ func TestReplicateShowsOneIndexUnderFaults(t *testing.T) {
 		},
 		func() {
 			frozen := []*nodetest.Process{copies[0], copies[1], &w.nodes[random.IntN(3)].Process}[random.IntN(3)]
-			frozen.Signal(syscall.SIGSTOP)
+			frozen.Freeze()
 			time.Sleep(2 * time.Second)
 			frozen.Signal(syscall.SIGCONT)
 		},
