@@ -157,15 +157,22 @@ func TestStatusIsBuiltOnce(t *testing.T) {
 }
 
 // The inbox, which queues requests for the main loop, accepts requests only up to its limit in
-// bytes. As an exception, an empty inbox accepts one request of any size.
+// bytes. As an exception, a nearly empty inbox accepts one request of any size: a client's first
+// call arrives right behind its query for the settings.
 func TestInboxBytes(t *testing.T) {
 	budget := replica.NewBudget(512<<20, replica.Fsync)
-	halfLimit, overLimit := request{}, request{}
-	halfLimit.req.Payload, overLimit.req.Payload = make([]byte, budget.Queue()/2), make([]byte, budget.Queue()+1)
+	ofSize := func(bytes int) request { return request{req: wire.Request{Payload: make([]byte, bytes)}} }
+	small, quarterLimit := ofSize(10), ofSize(budget.Queue()/4)
+	halfLimit, overLimit := ofSize(budget.Queue()/2), ofSize(budget.Queue()+1)
 	for i, k := range []struct {
 		burst []request
 		want  int
-	}{{[]request{halfLimit, halfLimit, halfLimit}, 2}, {[]request{halfLimit, overLimit}, 1}, {[]request{overLimit, halfLimit}, 1}} {
+	}{
+		{[]request{halfLimit, halfLimit, halfLimit}, 2},
+		{[]request{quarterLimit, overLimit}, 1},
+		{[]request{overLimit, halfLimit}, 1},
+		{[]request{small, small, overLimit, overLimit}, 3},
+	} {
 		b := newInbox(&budget)
 		if taken, _ := b.addRequests(k.burst, &ownInputs{}); taken != k.want {
 			t.Errorf("burst %d: %d of %d are taken, want %d", i, taken, len(k.burst), k.want)
@@ -250,6 +257,20 @@ func TestQueryBytesAreBounded(t *testing.T) {
 	awaitCondition(t, "a refusal", func() bool { return refused.Load() > 0 || t.Failed() })
 	flood.conn.Close()
 	awaitCondition(t, "the readers", func() bool { return n.readers.bytes.Load() == 0 })
+}
+
+// A small query that waits for a reader doesn't shut out one that is larger than the queue's limit.
+func TestLargeQueryFollowsASmallOne(t *testing.T) {
+	r := &readers{node: &Node{}}
+	r.node.budget = replica.NewBudget(512<<20, replica.Fsync)
+	limit := r.node.budget.Queue()
+	for waiting, want := range map[int]bool{0: true, 10: true, limit / 4: false} {
+		r.bytes.Store(int64(waiting))
+		large := request{&resultRecorder{}, wire.Request{Op: wire.OpQuery, Payload: make([]byte, limit+1)}}
+		if got := r.admit(&large); got != want {
+			t.Errorf("behind %d bytes, admit returns %v, want %v", waiting, got, want)
+		}
+	}
 }
 
 // A watch must retain little memory. The node rejects a watch whose path has an oversized key, or a

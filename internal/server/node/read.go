@@ -84,7 +84,7 @@ func (r *readers) admit(q *request) bool {
 		return false
 	}
 	size := len(q.req.Payload)
-	if waiting := r.bytes.Load(); waiting > 0 && waiting+int64(size) > int64(r.node.budget.Queue()) {
+	if !replica.FitsQueue(size, int(r.bytes.Load()), r.node.budget.Queue()) {
 		q.from.Reply(q.req.ID, readsBusy)
 		return false
 	}
