@@ -128,7 +128,7 @@ async def asyncio_forms():
     await jobs.configure({"tries": 1})
     await jobs.put("unseen")
     cluster._node.send_signal(signal.SIGSTOP)
-    os.waitpid(cluster._node.pid, os.WUNTRACED)  # until it has stopped, the node could still answer
+    await asyncio.to_thread(os.waitpid, cluster._node.pid, os.WUNTRACED)  # until it has stopped, it could answer
     consumer = asyncio.ensure_future(jobs.consume().__aiter__().__anext__())
     while not any(call.in_flight for call in cluster._sender("write")._callers.copy()):
         await asyncio.sleep(0.01)
