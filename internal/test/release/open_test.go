@@ -11,6 +11,7 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/server/node"
+	"github.com/syncsh/syncsh/internal/server/service"
 	"github.com/syncsh/syncsh/internal/test/cluster"
 	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
@@ -62,6 +63,27 @@ func TestNodeStarts(t *testing.T) {
 			t.Errorf("without the permission: %v", err)
 		}
 	})
+}
+
+// A startup file waits for the upgrade that a start brings about, since it may rely on the current rules.
+func TestStartupFileGetsTheCurrentRules(t *testing.T) {
+	effort.Long(t)
+	const fixtures = "testdata/0676f8ce" // release 0.16, whose objects are not strict by default
+	typed := client.Script{Name: "typed.lua", Source: `local Typed = object "typed"
+---@param n integer
+function Typed.replicated:set(n) self.n = n end`}
+	s := must(service.Start(t.Context(), service.Config{
+		Config:  node.Config{Name: "n1", Addr: wiretest.Addrs(t, 1)[0], Data: unpack(t, fixtures), KeyFile: filepath.Join(fixtures, "cluster.key"), History: persist.History{Bytes: 1e9}},
+		Scripts: []client.Script{typed},
+	}))
+	defer s.Shutdown(t.Context())
+	c, err := s.Client(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.Call(t.Context(), "typed", "set", "one"); client.CodeOf(err) != client.CodeBadArgument {
+		t.Errorf("a string for an integer: got %v, want bad_argument", err)
+	}
 }
 
 // Early releases allowed very large calls, however little memory a node had. This test starts a

@@ -11,7 +11,11 @@ machine=$(./syncsh version | sed 's/.*machine version //')
 addr=127.0.0.1:${PORT:-27400}
 export SYNCSH_CONNECT=$addr SYNCSH_KEY_FILE=cluster.key
 ./syncsh keygen cluster.key
-./syncsh node --name n1 --addr "$addr" --data data --expect 1 --history 1GB --insecure 2>log &
+uploads=()
+if [ "$machine" -ge 16 ]; then
+	uploads=(--backup-to destination)
+fi
+./syncsh node --name n1 --addr "$addr" --data data --expect 1 --history 1GB --insecure "${uploads[@]}" 2>log &
 ./syncsh status --wait 30s
 ./syncsh deploy $(./syncsh scripts --library | awk 'NR > 1 {print $1}')
 ./syncsh deploy "$here/probe.lua"
@@ -48,6 +52,9 @@ rm data/lock
 rm -f data/*spare*
 tar -czf "$out/data.tar.gz" --owner=0 --group=0 -C data .
 cp cluster.key "$out"
+if [ -d destination ]; then
+	cp -r destination "$out"
+fi
 mkdir -p src/internal/test/release
 cp -r "$here" "$here/../replay_test.go" src/internal/test/release
 (cd src && go test ./internal/test/release -run "TestReplay/$1" -write-trace "$out/trace")
