@@ -10,10 +10,10 @@ import (
 // segmentOverhead is the maximum size of a segment's header and first record.
 const segmentOverhead = segmentHeadBytes + recordHeadBytes + 72
 
-// begin creates a segment of at least head.size bytes and makes it the active segment. m is
+// beginSegment creates a segment of at least head.size bytes and makes it the active segment. m is
 // the current state of the log. The file is renamed into place only after it has its full
 // size, header and first record, so every existing segment is complete.
-func (d *Dir) begin(l *log, head segmentHead, m mark) error {
+func (d *Dir) beginSegment(l *log, head segmentHead, m mark) error {
 	final := segmentName(head.number)
 	name, size := d.takeSpare(head.size)
 	if name == "" {
@@ -30,7 +30,7 @@ func (d *Dir) begin(l *log, head segmentHead, m mark) error {
 	}
 	f, err := d.fs.Open(d.file(name))
 	if name == spareName && inUse(err) {
-		return d.begin(l, head, m) // retry with a new file; the spare has been consumed
+		return d.beginSegment(l, head, m) // retry with a new file; the spare has been consumed
 	}
 	if err != nil {
 		return err
@@ -51,7 +51,7 @@ func (d *Dir) begin(l *log, head segmentHead, m mark) error {
 		err = d.fs.Rename(d.file(name), d.file(final))
 	}
 	if name == spareName && inUse(err) {
-		return d.begin(l, wanted, m) // retry with a new file; Load removes the partly written spare segment
+		return d.beginSegment(l, wanted, m) // retry with a new file; Load removes the partly written spare segment
 	}
 	if err == nil {
 		err = d.fs.SyncDir(d.path)
@@ -95,11 +95,11 @@ func (d *Dir) takeSpare(size int64) (name string, got int64) {
 	return spareName, got
 }
 
-// prepareAhead preallocates a spare segment in the background if there is none, so that a
+// prepareSpareIfNeeded preallocates a spare segment in the background if there is none, so that a
 // full disk is noticed before a record needs the space. The size argument is the size of
-// the active segment. If an earlier attempt ran out of space, prepareAhead retries only if
+// the active segment. If an earlier attempt ran out of space, prepareSpareIfNeeded retries only if
 // the again argument is true.
-func (d *Dir) prepareAhead(size int64, again bool) {
+func (d *Dir) prepareSpareIfNeeded(size int64, again bool) {
 	if d.opt.Go == nil && !again {
 		return
 	}
@@ -114,13 +114,13 @@ func (d *Dir) prepareAhead(size int64, again bool) {
 	switch {
 	case !needed:
 	case d.opt.Go == nil:
-		d.prepare(size)
+		d.createSpare(size)
 	default:
-		d.inBackground(func() { d.prepare(size) })
+		d.inBackground(func() { d.createSpare(size) })
 	}
 }
 
-func (d *Dir) prepare(size int64) {
+func (d *Dir) createSpare(size int64) {
 	err := d.makeZeroed(spareName+tmpSuffix, size, stepBytes)
 	if err == nil {
 		if err = d.fs.Rename(d.file(spareName+tmpSuffix), d.file(spareName)); err != nil {

@@ -38,7 +38,7 @@ func buildSampleLog(t *testing.T, compacted bool) *sampleLog {
 		e := entry(i, 1, 400)
 		hs := raft.HardState{Term: raft.Term(i), Vote: 1}
 		must(t, d.Append(raft.Save{HardState: &hs, Entries: []raft.Entry{e}}))
-		start, n, m := d.log.offset, len(d.log.segments), d.log.at
+		start, n, m := d.log.offset, len(d.log.segments), d.log.written
 		must(t, d.Sync())
 		if len(d.log.segments) > n {
 			head, _ := encodeStart(segmentHead{}, m)

@@ -25,8 +25,7 @@ const (
 // majority's. A snapshot that the node took at From or later, but before To, may be wrong.
 type Divergence struct{ From, To raft.Index }
 
-// Undecided is the To of a Divergence that lasts, because no majority has decided whose state is
-// correct.
+// Undecided is the To of a Divergence that has not ended, because no majority has decided whose state is correct.
 const Undecided raft.Index = math.MaxUint64
 
 func (v Divergence) String() string {
@@ -39,9 +38,9 @@ func (v Divergence) String() string {
 // Covers reports whether the node's state at index may have been wrong.
 func (v Divergence) Covers(index raft.Index) bool { return v.From <= index && index < v.To }
 
-// RecordDivergence durably adds v to the ranges that Divergences returns, and ends the earlier
-// ones at v.To. If the file is corrupt, its readable ranges are kept, and one invalid line stands
-// for the rest.
+// RecordDivergence durably adds v to the ranges that Divergences returns, and ends the earlier ranges
+// at v.To. If the file is corrupt, its readable ranges are kept, and one invalid line stands for the
+// rest.
 func (d *Dir) RecordDivergence(v Divergence) error {
 	var text []byte
 	list, err := d.Divergences()
@@ -60,8 +59,8 @@ func (d *Dir) RecordDivergence(v Divergence) error {
 // Divergences is like Dir.Divergences.
 func (p *Past) Divergences() ([]Divergence, error) { return p.dir.Divergences() }
 
-// Divergences returns the ranges that the node has recorded. They may overlap. If the file is
-// corrupt, it returns the readable ones and a DamageError.
+// Divergences returns the ranges that the node has recorded. They may overlap. If the file is corrupt,
+// it returns the readable ranges and a DamageError.
 func (d *Dir) Divergences() ([]Divergence, error) {
 	text, err := d.ReadNote(DivergedFile)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -87,7 +86,7 @@ func ParseDivergences(text []byte) (list []Divergence, invalid error) {
 			invalid = fmt.Errorf("line %d is not a range of indexes", len(list)+1)
 		}
 	}
-	// A later record knows better where the wrong state ends.
+	// A later record has newer information about where the wrong state ends.
 	for i := len(list) - 2; i >= 0; i-- {
 		list[i].To = min(list[i].To, list[i+1].To)
 	}
@@ -106,7 +105,7 @@ func suspectNotes(list []Divergence, index raft.Index) []string {
 	return nil
 }
 
-// noteDivergences adds a note for each snapshot that may hold a diverged state, and another if no
+// noteDivergences adds a note for each snapshot that may hold a diverged state, and one more note if no
 // snapshot has replaced that state.
 func (c *Contents) noteDivergences() {
 	list, err := c.dir.Divergences()
@@ -123,8 +122,8 @@ func (c *Contents) noteDivergences() {
 	}
 }
 
-// SnapshotFileNotes returns the reasons to doubt a snapshot in a data directory or its history: the
-// directory may record that the node's state had diverged. It returns nil for any other file.
+// SnapshotFileNotes returns warnings about a snapshot in a data directory or its history: the directory
+// may record that the node's state had diverged. It returns nil for any other file.
 func SnapshotFileNotes(path string, index raft.Index) []string {
 	if target, err := filepath.EvalSymlinks(path); err == nil {
 		path = target
@@ -138,7 +137,7 @@ func SnapshotFileNotes(path string, index raft.Index) []string {
 	if dir := filepath.Dir(path); filepath.Base(dir) == HistoryDir {
 		path = dir
 	}
-	list, err := outside(path, nil).Divergences()
+	list, err := standaloneDir(path, nil).Divergences()
 	notes := suspectNotes(list, index)
 	if err != nil {
 		notes = append(notes, fmt.Sprintf(uncheckedDivergence, err))

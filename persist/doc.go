@@ -20,9 +20,9 @@
 // ErrDead: the process must stop, and the next Load determines what is on disk. A failed
 // fsync is never retried.
 //
-// Snapshots may be written, read and received on any goroutine, but each writer or reader
-// must be used by one at a time, and all must finish before Close. An error abandons the
-// snapshot and does not affect the log.
+// Snapshots may be written, read and received on any goroutine, but each writer or reader must be used
+// by one goroutine at a time, and all must finish before Close. An error abandons the snapshot and does
+// not affect the log.
 //
 // A snapshot must be durable (Finish has returned nil) before a Save resets the log to it,
 // and before Compact is called for the entries it covers.

@@ -10,16 +10,17 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// A snapshot holds no cluster ID, so one that was copied from another cluster passes every
-// checksum. Its configuration gives it away: it lists the current and the removed members, so two
-// configurations of one cluster have an ID in common, and those of different clusters have none.
-// Only several thousand removals between the two could evict every common ID.
+// A snapshot holds no cluster ID, so a snapshot that was copied from another cluster passes every
+// checksum. Its configuration reveals its origin. A configuration lists the current and the removed
+// members, so two configurations of one cluster have an ID in common, and configurations of different
+// clusters have none. It would take several thousand removals between two configurations to evict every
+// common ID.
 //
 // The exception is a log that Recover has kept, as it did in release 0.1. Its entries up to the
 // recovery list the members of the old cluster, and so does a snapshot taken while they were
 // replayed. Snapshots from before a recovery are therefore never foreign.
 
-// ForeignError describes a snapshot that belongs to another cluster than the data directory that
+// ForeignError describes a snapshot that belongs to a different cluster from the data directory that
 // holds it. It matches ErrIdentity.
 type ForeignError struct {
 	File string // relative to the data directory
@@ -51,9 +52,9 @@ func (s memberSet) overlaps(c raft.Configuration) bool {
 
 var errAllOurs = errors.New("no snapshot is foreign")
 
-// Foreign returns the snapshots that belong to another cluster. It can't judge them, and known is
-// false, if no snapshot lists this node and the log holds no configuration. That is normal while a
-// node joins.
+// Foreign returns the snapshots that belong to another cluster. If no snapshot lists this node and the
+// log holds no configuration, Foreign can't tell, and known is false. That is normal while a node
+// joins.
 func (p *Past) Foreign() (foreign []*ForeignError, known bool) {
 	self, ours := memberSet{p.Identity.NodeID: true}, memberSet{}
 	for _, s := range p.Snapshots {
@@ -66,8 +67,8 @@ func (p *Past) Foreign() (foreign []*ForeignError, known bool) {
 	if len(suspects) == 0 {
 		return nil, true
 	}
-	// The log's checksums include the node ID, so its configurations are ours. Corruption is
-	// reported elsewhere, and here only ends the search.
+	// The log's checksums include the node ID, so the configurations in the log belong to this cluster.
+	// Corruption is reported elsewhere, and here only ends the search.
 	var term raft.Term
 	_ = p.Entries(0, func(e raft.Entry, _ bool) error {
 		beginsTerm := e.Term > term
@@ -80,7 +81,7 @@ func (p *Past) Foreign() (foreign []*ForeignError, known bool) {
 			return err
 		}
 		ours.add(c)
-		if beginsTerm && len(c.Members) == 1 && len(c.Removed) == 0 { // see lastResort; a leader begins its term with another kind of entry
+		if beginsTerm && len(c.Members) == 1 && len(c.Removed) == 0 { // see recoveredLog; a leader begins its term with another kind of entry
 			suspects = slices.DeleteFunc(suspects, func(s raft.SnapshotMeta) bool { return s.Index < e.Index })
 		}
 		if suspects = slices.DeleteFunc(suspects, isOurs); len(suspects) == 0 {
@@ -123,7 +124,7 @@ func (d *Dir) CheckSnapshotOrigin() error {
 	}
 	var newest SnapshotInfo
 	for _, name := range names {
-		if info, ok := d.lookAt(name, checkHeader); ok && info.Err == nil {
+		if info, ok := d.inspectSnapshot(name, checkHeader); ok && info.Err == nil {
 			newest = info
 		}
 	}

@@ -281,7 +281,7 @@ func TestHistoryWithLargeSnapshots(t *testing.T) {
 				p, err := OpenPast("n", fs)
 				must(t, err)
 				from := raft.Index(0)
-				if !p.has(1) {
+				if !p.hasEntry(1) {
 					from = p.Snapshots[0].Index
 				}
 				hours := int(k.lastIndex-from) / entriesPerHour

@@ -68,8 +68,8 @@ func ReadIdentity(path string) (Identity, error) {
 	return d.identity, err
 }
 
-// CheckIdentity returns a DamageError if the directory has a log or snapshots, but no identity.
-// Call it before choosing a new identity, with which those files could not be read.
+// CheckIdentity returns a DamageError if the directory has a log or snapshots, but no identity. Call it
+// before choosing a new identity, because those files could not be read under a new identity.
 func (d *Dir) CheckIdentity() error {
 	if d.identity.NodeID != 0 {
 		return nil
@@ -110,7 +110,7 @@ func (d *Dir) SetIdentity(id Identity) error {
 		}
 	}
 	id.Version = directoryVersion
-	return d.writeIdentity(id, d.begun)
+	return d.writeIdentity(id, d.logCreated)
 }
 
 // writeIdentity stores id and a flag that records whether the log has been created. The
@@ -128,7 +128,7 @@ func (d *Dir) writeIdentity(id Identity, begun bool) error {
 	if err := d.WriteNote(IdentityFile, b); err != nil {
 		return err
 	}
-	d.identity, d.begun = id, begun
+	d.identity, d.logCreated = id, begun
 	return nil
 }
 
@@ -237,6 +237,6 @@ func (d *Dir) decodeIdentity(b []byte) error {
 	r := codec.NewReader(b)
 	r.Array(4)
 	d.identity = Identity{NodeID: raft.ID(r.Uint()), Name: r.String(), Cluster: r.String(), Version: directoryVersion}
-	d.begun = r.Bool()
+	d.logCreated = r.Bool()
 	return r.End()
 }

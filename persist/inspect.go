@@ -103,8 +103,8 @@ var itemNames = [...]string{itemHardState: "hardstate", itemTruncate: "truncate"
 // The node may simply have created or retired a segment during the read.
 const livePasses = 5
 
-// InUse reports whether a process has locked a data directory. It changes nothing, but holds the
-// lock for a moment if it is free.
+// InUse reports whether a process has locked a data directory. It changes nothing, but holds the lock
+// for a moment if the lock is free.
 func InUse(path string) (bool, error) {
 	lock, err := readOnly(OSFS()).Lock(filepath.Join(path, lockName))
 	switch {
@@ -142,7 +142,7 @@ func Inspect(path string, o InspectOptions) (*Contents, error) {
 		c := &Contents{Path: path, InUse: inUse, dir: &Dir{path: path, fs: ro, opt: Options{FS: ro}}}
 		err := c.read(o.Deep)
 		if err == nil && o.Seals {
-			err = c.found(c.CheckSeals())
+			err = c.recordDamage(c.CheckSeals())
 		}
 		if inUse && pass < livePasses && (errors.Is(err, fs.ErrNotExist) || len(c.Damage) > 0) {
 			continue
@@ -173,8 +173,8 @@ func (c *Contents) Stops() []error {
 	return stops
 }
 
-// found adds err to c.Damage if it indicates bad data. Otherwise it returns err.
-func (c *Contents) found(err error) error {
+// recordDamage adds err to c.Damage if it indicates bad data. Otherwise it returns err.
+func (c *Contents) recordDamage(err error) error {
 	if err == nil || errors.Is(err, ErrDamage) || errors.Is(err, ErrFormat) || errors.Is(err, ErrIdentity) {
 		if err != nil {
 			c.Damage = append(c.Damage, err)
@@ -190,7 +190,7 @@ func (c *Contents) read(deep bool) error {
 	if err != nil {
 		return err
 	}
-	if err := c.found(d.readIdentity()); err != nil {
+	if err := c.recordDamage(d.readIdentity()); err != nil {
 		return err
 	}
 	c.Identity = d.identity
@@ -199,11 +199,11 @@ func (c *Contents) read(deep bool) error {
 		check = checkContent
 	}
 	for _, name := range names {
-		info, ok := d.lookAt(name, check)
+		info, ok := d.inspectSnapshot(name, check)
 		if !ok {
 			continue
 		}
-		if err := c.found(info.Err); err != nil {
+		if err := c.recordDamage(info.Err); err != nil {
 			return err
 		}
 		if info.Err == nil {
@@ -222,7 +222,7 @@ func (c *Contents) read(deep bool) error {
 		return nil
 	}
 	if len(numbers) == 0 {
-		if d.begun || len(c.Snapshots) > 0 {
+		if d.logCreated || len(c.Snapshots) > 0 {
 			c.Damage = append(c.Damage, damage(segmentName(1), 0, "the log is missing, including this member's vote"))
 		} else {
 			c.Read = ReadAll // the node's first startup was interrupted before anything was acknowledged
@@ -238,12 +238,12 @@ func (c *Contents) read(deep bool) error {
 // readLog replays the log without truncating or removing anything.
 func (c *Contents) readLog(numbers, old []uint64) error {
 	r := &replay{d: c.dir, snapshot: c.Snapshot}
-	needed := r.passOver(numbers)
+	needed := r.skipCoveredSegments(numbers)
 	c.first = needed[0]
 	damaged, passed := false, 0
 	for _, n := range numbers {
 		err := r.readHead(n)
-		if err := c.found(err); err != nil {
+		if err := c.recordDamage(err); err != nil {
 			return err
 		}
 		if damaged = err != nil && n >= c.first; damaged {
@@ -260,7 +260,7 @@ func (c *Contents) readLog(numbers, old []uint64) error {
 		}
 		c.Segments = append(c.Segments, s)
 	}
-	c.checkEach(c.Segments[:min(passed+1, len(c.Segments))])
+	c.checkSegmentEnds(c.Segments[:min(passed+1, len(c.Segments))])
 	r.heads, r.sums = r.heads[passed:], r.sums[passed:]
 	damaged, err := c.readSegments(r, damaged)
 	if err != nil {
@@ -277,7 +277,7 @@ func (c *Contents) readLog(numbers, old []uint64) error {
 		return nil
 	}
 	if r.base > r.snapshotIndex() {
-		c.Damage = append(c.Damage, r.gap(needed, old, c.Snapshots))
+		c.Damage = append(c.Damage, r.gapError(needed, old, c.Snapshots))
 		c.Entries = r.entries
 		return nil
 	}
@@ -286,15 +286,15 @@ func (c *Contents) readLog(numbers, old []uint64) error {
 		c.Entries = slices.DeleteFunc(r.entries, func(e raft.Entry) bool { return e.Index <= r.snapshotIndex() })
 		return nil
 	}
-	if err := r.lacks(c.Snapshots); err != nil {
+	if err := r.checkRebuildable(c.Snapshots); err != nil {
 		c.Damage = append(c.Damage, err)
 	}
-	fits, err := r.fit()
-	if err := c.found(err); err != nil {
+	fits, err := r.alignWithSnapshot()
+	if err := c.recordDamage(err); err != nil {
 		return err
 	}
 	if !fits {
-		c.Notes = append(c.Notes, misfitNote(r.last.end, c.Snapshot.Index))
+		c.Notes = append(c.Notes, mismatchNote(r.last.end, c.Snapshot.Index))
 		r.last.end = r.snapshotIndex()
 	}
 	c.Entries = r.entries
@@ -302,10 +302,10 @@ func (c *Contents) readLog(numbers, old []uint64) error {
 	return nil
 }
 
-// misfitNote describes a log that does not lead to the newest snapshot. If it ends before the
-// snapshot, that is the only trace that erasing the end of a log can leave, because the hard
-// state is stored in the log too.
-func misfitNote(end, snapshot raft.Index) string {
+// mismatchNote describes a log that does not lead to the newest snapshot. A log that ends before the
+// snapshot is the only trace that erasing the end of a log can leave, because the hard state is stored
+// in the log too.
+func mismatchNote(end, snapshot raft.Index) string {
 	if end >= snapshot {
 		return fmt.Sprintf("the log (up to index %d) does not match the snapshot at %d and will be reset to it at the next start", end, snapshot)
 	}
@@ -313,22 +313,22 @@ func misfitNote(end, snapshot raft.Index) string {
 		"unless the node crashed, its end was erased, with any entries after the snapshot", end, snapshot)
 }
 
-// readSegments replays the segments in r.heads up to the first corrupt or torn record, and
-// reports whether it found corruption. If damaged is true, the segment that follows them
-// has a corrupt header.
+// readSegments replays the segments in r.heads up to the first corrupt or torn record, and reports
+// whether it found corruption. If damaged is true, the segment that follows those in r.heads has a
+// corrupt header.
 func (c *Contents) readSegments(r *replay, damaged bool) (bool, error) {
 	for i := range r.heads {
-		cut, err := r.segment(i)
+		cut, err := r.replaySegment(i)
 		if err != nil {
 			// Replay fails on the last readable segment because its successor seems to be
 			// missing. Ignore that: the successor's corrupt header is already reported.
 			if damaged && i == len(r.heads)-1 && errors.Is(err, ErrDamage) {
 				return true, nil
 			}
-			if err := c.found(err); err != nil {
+			if err := c.recordDamage(err); err != nil {
 				return true, err
 			}
-			c.checkEach(c.Segments[len(c.Segments)-len(r.heads)+i+1:]) // report which of the remaining segments are corrupt too
+			c.checkSegmentEnds(c.Segments[len(c.Segments)-len(r.heads)+i+1:]) // report which of the remaining segments are corrupt too
 			return true, nil
 		}
 		r.ends = append(r.ends, r.last.end)
@@ -361,12 +361,12 @@ func (c *Contents) measure(s *SegmentInfo) error {
 		return nil
 	})
 	s.reported = err != nil
-	return c.found(err)
+	return c.recordDamage(err)
 }
 
-// checkEach checks that the valid records of each segment, except the last, end at the
+// checkSegmentEnds checks that the valid records of each segment, except the last, end at the
 // offset recorded in the next segment's header.
-func (c *Contents) checkEach(segments []SegmentInfo) {
+func (c *Contents) checkSegmentEnds(segments []SegmentInfo) {
 	for i := range len(segments) - 1 {
 		s, next := segments[i], segments[i+1].head
 		if next.number == s.head.number+1 && s.End < next.prevEnd && !s.reported {
@@ -439,11 +439,11 @@ func (c *Contents) OpenSnapshot(meta raft.SnapshotMeta) (*SnapshotReader, error)
 
 // OpenSnapshotFile opens a standalone snapshot file, such as a backup. Its Meta has no Sum.
 func OpenSnapshotFile(path string, f FS) (*SnapshotReader, error) {
-	return outside(path, f).openSnapshot(filepath.Base(path))
+	return standaloneDir(path, f).openSnapshot(filepath.Base(path))
 }
 
-// outside returns a read-only Dir for the directory that contains a standalone file.
-func outside(file string, f FS) *Dir {
+// standaloneDir returns a read-only Dir for the directory that contains a standalone file.
+func standaloneDir(file string, f FS) *Dir {
 	if f == nil {
 		f = OSFS()
 	}
@@ -453,7 +453,7 @@ func outside(file string, f FS) *Dir {
 // CheckSnapshotFile verifies a standalone snapshot file in full and returns its metadata.
 // It returns a DamageError if the file is corrupt.
 func CheckSnapshotFile(path string, f FS) (raft.SnapshotMeta, error) {
-	return outside(path, f).readMeta(filepath.Base(path), checkContent)
+	return standaloneDir(path, f).readMeta(filepath.Base(path), checkContent)
 }
 
 // Meta returns the metadata in the file's header, and the file's size.

@@ -34,12 +34,12 @@ func (c *Contents) ReadNote(name string) ([]byte, error) { return c.dir.ReadNote
 
 // Unfinished returns ErrUnfinished if a Recover or Restore was interrupted in the directory,
 // as Open would.
-func (c *Contents) Unfinished() error { return c.dir.finished() }
+func (c *Contents) Unfinished() error { return c.dir.checkRebuildFinished() }
 
 // CheckSeals checks the record that closes each segment of the log, except the last segment.
 // Load reads that record only if the next segment is missing.
 func (c *Contents) CheckSeals() error {
-	if len(c.Damage) > 0 { // the records may not reach the seal
+	if len(c.Damage) > 0 { // in a corrupt log, the valid records may end before the seal
 		return nil
 	}
 	for _, s := range c.Segments[:max(len(c.Segments)-1, 0)] {
@@ -75,10 +75,10 @@ func (c *Contents) CheckHistory() (h HistoryCheck, err error) {
 	}
 	history := &Dir{path: c.dir.file(HistoryDir), fs: c.dir.fs, identity: c.Identity}
 	both := &Dir{path: c.Path, fs: pastFS{c.dir.fs}, identity: c.Identity}
-	var newest raft.Index // of the history's snapshots
+	var newest raft.Index // the index of the newest snapshot in the history
 	for _, name := range names {
 		var problem error
-		if info, ok := history.lookAt(name, checkContent); ok {
+		if info, ok := history.inspectSnapshot(name, checkContent); ok {
 			h.Snapshots++
 			if problem = info.Err; problem == nil {
 				newest = max(newest, info.Meta.Index)
@@ -104,7 +104,7 @@ func (c *Contents) CheckHistory() (h HistoryCheck, err error) {
 	return h, nil
 }
 
-// add records the problem of a file if it indicates bad data. Otherwise it returns it.
+// add records the problem of a file if the problem indicates bad data. Otherwise it returns the problem.
 func (h *HistoryCheck) add(name string, problem error) error {
 	name = filepath.Join(HistoryDir, name)
 	if d, ok := errors.AsType[*DamageError](problem); ok {
@@ -117,8 +117,8 @@ func (h *HistoryCheck) add(name string, problem error) error {
 	return nil
 }
 
-// checkSealed checks a segment that is no longer written to. The successor argument
-// holds the header of the next segment, or is empty if that is unavailable.
+// checkSealed checks a segment that is no longer written to. The successor argument holds the header of
+// the next segment, or is empty if that header is unavailable.
 func (d *Dir) checkSealed(number uint64, successor []segmentHead) (err error) {
 	r := &replay{d: d}
 	if err := r.readHead(number); err != nil {
@@ -134,7 +134,7 @@ func (d *Dir) checkSealed(number uint64, successor []segmentHead) (err error) {
 	if len(successor) > 0 && r.offset < successor[0].prevEnd {
 		return damage(s.Name, r.offset, "corrupt record")
 	}
-	_, err = r.endOf(0, r.offset+recordAlign) // a crash may have torn the seal
+	_, err = r.classifyInvalidRecord(0, r.offset+recordAlign) // a crash may have torn the seal
 	return err
 }
 

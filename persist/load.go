@@ -86,7 +86,7 @@ func (d *Dir) load() (*Recovered, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := d.tidy(names); err != nil {
+	if err := d.removeLeftovers(names); err != nil {
 		return nil, err
 	}
 	snapshot, bad, err := d.findSnapshots(names)
@@ -95,24 +95,24 @@ func (d *Dir) load() (*Recovered, error) {
 	}
 	numbers, old := segmentNumbers(names)
 	if len(numbers) == 0 {
-		if d.begun || snapshot != nil || len(bad) > 0 {
+		if d.logCreated || snapshot != nil || len(bad) > 0 {
 			return nil, damage(segmentName(1), 0, "the log is missing, including this member's vote")
 		}
 		return &Recovered{}, d.beginLog()
 	}
 	r := &replay{d: d, snapshot: snapshot}
-	numbers = r.passOver(numbers)
+	numbers = r.skipCoveredSegments(numbers)
 	if err := r.run(numbers); err != nil {
 		return nil, err
 	}
 	if r.base > r.snapshotIndex() {
-		return nil, r.gap(numbers, old, bad)
+		return nil, r.gapError(numbers, old, bad)
 	}
-	if err := r.lacks(bad); err != nil {
+	if err := r.checkRebuildable(bad); err != nil {
 		return nil, err
 	}
 	rec := &Recovered{HardState: r.last.hard, Snapshot: snapshot, Torn: r.torn}
-	fits, err := r.fit()
+	fits, err := r.alignWithSnapshot()
 	if err != nil {
 		return nil, err
 	}
@@ -156,7 +156,7 @@ func segmentNumbers(names []string) (numbers, old []uint64) {
 func (d *Dir) beginLog() error {
 	l := &log{id: d.identity.NodeID}
 	first := segmentHead{number: 1, size: min(d.opt.SegmentBytes, firstSegmentBytes), flags: flagSynced}
-	if err := d.begin(l, first, mark{}); err != nil {
+	if err := d.beginSegment(l, first, mark{}); err != nil {
 		return err
 	}
 	d.log = l
@@ -168,27 +168,27 @@ type replay struct {
 	d        *Dir
 	snapshot *raft.SnapshotMeta
 
-	passed  []segment // segments skipped by passOver
-	heads   []segmentHead
-	sums    []uint32
-	sealed  bool         // a seal was reached, so a later segment was started
-	ends    []raft.Index // last index after each segment
-	base    raft.Index   // the index before the first entry
-	first   raft.Term    // term at base, or 0 if unknown
-	reset   bool         // base was set by a reset item
-	last    mark
-	entries []raft.Entry
-	buf     []byte
+	skipped  []segment // segments skipped by skipCoveredSegments
+	heads    []segmentHead
+	sums     []uint32
+	sealed   bool         // a seal was reached, so a later segment was started
+	ends     []raft.Index // last index after each segment
+	base     raft.Index   // the index before the first entry
+	baseTerm raft.Term    // term at base, or 0 if unknown
+	reset    bool         // base was set by a reset item
+	last     mark
+	entries  []raft.Entry
+	buf      []byte
 
 	offset int64  // offset after the last record read
 	prev   uint32 // header checksum of the last record
 	synced int64  // synced offset stored in the last record
 	torn   *Torn
 
-	// provesEnd makes walk search for records behind a blank header, which reads the whole segment.
-	provesEnd bool
-	// follows makes walk take any invalid record in the newest segment for a write in progress.
-	follows bool
+	// verifyEnd makes walk search for records after a blank header, which requires reading the whole segment.
+	verifyEnd bool
+	// tailing makes walk treat any invalid record in the newest segment as a write in progress.
+	tailing bool
 }
 
 func (r *replay) snapshotIndex() raft.Index {
@@ -198,15 +198,15 @@ func (r *replay) snapshotIndex() raft.Index {
 	return r.snapshot.Index
 }
 
-// passOver returns the numbers of the segments to read. It skips segments that the snapshot
+// skipCoveredSegments returns the numbers of the segments to read. It skips segments that the snapshot
 // covers. They are needed only to fall back to an older snapshot, so corruption in them is
 // not fatal. The segment with the snapshot's last entry is still read, so that the entry
 // can be checked.
-func (r *replay) passOver(numbers []uint64) []uint64 {
+func (r *replay) skipCoveredSegments(numbers []uint64) []uint64 {
 	for i := len(numbers) - 1; i > 0; i-- {
-		if s, err := r.d.begunAt(numbers[i]); err == nil && s.synced && s.from < r.snapshotIndex() {
+		if s, err := r.d.readSegmentStart(numbers[i]); err == nil && s.synced && s.from < r.snapshotIndex() {
 			for _, n := range numbers[:i] {
-				r.passed = append(r.passed, segment{number: n, end: s.from})
+				r.skipped = append(r.skipped, segment{number: n, end: s.from})
 			}
 			return numbers[i:]
 		}
@@ -221,7 +221,7 @@ func (r *replay) run(numbers []uint64) error {
 		}
 	}
 	for i := range r.heads {
-		cut, err := r.segment(i)
+		cut, err := r.replaySegment(i)
 		if err != nil {
 			return fmt.Errorf("wal %w", err)
 		}
@@ -260,8 +260,8 @@ func (r *replay) readHead(number uint64) error {
 	return nil
 }
 
-// syncedWhole reports whether a later segment shows that all of segment i was synced.
-func (r *replay) syncedWhole(i int) bool {
+// isFullySynced reports whether a later segment shows that all of segment i was synced.
+func (r *replay) isFullySynced(i int) bool {
 	for _, h := range r.heads[i+1:] {
 		if h.flags&flagSynced != 0 {
 			return true
@@ -270,9 +270,9 @@ func (r *replay) syncedWhole(i int) bool {
 	return false
 }
 
-// segment replays segment i. It reports whether the log must be truncated in this segment,
+// replaySegment replays segment i. It reports whether the log must be truncated in this segment,
 // because more bytes or segments follow the last valid record.
-func (r *replay) segment(i int) (cut bool, err error) {
+func (r *replay) replaySegment(i int) (cut bool, err error) {
 	name := segmentName(r.heads[i].number)
 	f, err := r.d.fs.Open(r.d.file(name))
 	if err != nil {
@@ -294,19 +294,19 @@ func (r *replay) segment(i int) (cut bool, err error) {
 		at := place{node: r.heads[i].node, segment: r.heads[i].number, offset: r.offset}
 		h, headSum, ok := parseRecordHead(r.buf, at)
 		if !ok {
-			return r.endOf(i, r.offset+recordAlign)
+			return r.classifyInvalidRecord(i, r.offset+recordAlign)
 		}
 		start := r.offset + recordHeadBytes
 		payload := r.buf[start : start+int64(h.length)]
 		next := r.offset + recordBytes(len(payload))
 		if crc32.Checksum(r.buf[start:next], castagnoli) != h.sum {
-			return r.endOf(i, next)
+			return r.classifyInvalidRecord(i, next)
 		}
 		if h.prev != r.prev {
 			return false, damage(name, r.offset, "record does not contain the previous record's checksum")
 		}
 		// Copy the payload: the entries alias it, and the buffer is reused.
-		if err := r.record(i, bytes.Clone(payload)); err != nil {
+		if err := r.applyRecord(i, bytes.Clone(payload)); err != nil {
 			return false, damage(name, r.offset, "%v", err)
 		}
 		r.offset = next
@@ -315,9 +315,9 @@ func (r *replay) segment(i int) (cut bool, err error) {
 	}
 }
 
-// endOf classifies the invalid record at r.offset in segment i as the end of the log, a
+// classifyInvalidRecord classifies the invalid record at r.offset in segment i as the end of the log, a
 // torn write or corruption. The from argument is the first offset to search for records.
-func (r *replay) endOf(i int, from int64) (cut bool, err error) {
+func (r *replay) classifyInvalidRecord(i int, from int64) (cut bool, err error) {
 	name := segmentName(r.heads[i].number)
 	if r.offset == segmentHeadBytes {
 		// The first record cannot be torn, because it is synced before the segment is
@@ -325,9 +325,9 @@ func (r *replay) endOf(i int, from int64) (cut bool, err error) {
 		// only copy of the vote.
 		return false, damage(name, r.offset, "corrupt record: the first record of a segment cannot be a torn write")
 	}
-	if r.syncedWhole(i) || r.laterSynced(i, from) > r.offset {
+	if r.isFullySynced(i) || r.maxSyncedFrom(i, from) > r.offset {
 		return false, damage(name, r.offset, "corrupt record: it had been synced, and valid data follows")
-	} else if !r.unfinished(i) {
+	} else if !r.isIncompleteWrite(i) {
 		return false, damage(name, r.offset, "corrupt record: fully written, but its checksum does not match")
 	}
 	if i+1 < len(r.heads) || !allZero(r.buf[r.offset:]) {
@@ -337,10 +337,10 @@ func (r *replay) endOf(i int, from int64) (cut bool, err error) {
 	return false, nil
 }
 
-// unfinished reports whether the invalid record at r.offset of segment i is an incomplete
+// isIncompleteWrite reports whether the invalid record at r.offset of segment i is an incomplete
 // write: one of its sectors, or its last byte, is still zero. Otherwise the record was
 // fully written and is corrupt.
-func (r *replay) unfinished(i int) bool {
+func (r *replay) isIncompleteWrite(i int) bool {
 	at := place{node: r.heads[i].node, segment: r.heads[i].number, offset: r.offset}
 	if r.offset+recordHeadBytes > int64(len(r.buf)) {
 		return true // no room for a record
@@ -358,9 +358,9 @@ func (r *replay) unfinished(i int) bool {
 	return border < recordHeadBytes && allZero(head[:border])
 }
 
-// laterSynced searches segment i for record headers, starting at the given offset. It
+// maxSyncedFrom searches segment i for record headers, starting at the given offset. It
 // returns the highest synced offset stored in any of them.
-func (r *replay) laterSynced(i int, from int64) (synced int64) {
+func (r *replay) maxSyncedFrom(i int, from int64) (synced int64) {
 	at := place{node: r.heads[i].node, segment: r.heads[i].number}
 	end := int64(len(r.buf))
 	for end >= sectorBytes && allZero(r.buf[end-sectorBytes:end]) { // skip the unused tail; no header is all zeros
@@ -395,7 +395,7 @@ func (r *replay) dropAfter(i int) error {
 	return nil
 }
 
-func (r *replay) record(i int, payload []byte) error {
+func (r *replay) applyRecord(i int, payload []byte) error {
 	d := codec.NewReader(payload)
 	for first := r.offset == segmentHeadBytes; d.Left() > 0; first = false {
 		it, err := readItem(&d)
@@ -405,24 +405,24 @@ func (r *replay) record(i int, payload []byte) error {
 		if first != (it.kind == itemHead) {
 			return fmt.Errorf("unexpected item of kind %d", it.kind)
 		}
-		if err := r.item(i, &it); err != nil {
+		if err := r.applyItem(i, &it); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (r *replay) item(i int, it *item) error {
+func (r *replay) applyItem(i int, it *item) error {
 	switch it.kind {
 	case itemHardState:
 		r.last.hard = it.hard
 	case itemEntry:
-		return r.entry(it.entry)
+		return r.applyEntry(it.entry)
 	case itemTruncate:
 		return r.truncate(raft.Index(it.n))
 	case itemReset:
 		r.base = raft.Index(it.n)
-		r.first = 0
+		r.baseTerm = 0
 		r.entries = nil
 		r.reset = true
 		r.last.end, r.last.term = r.base, 0
@@ -430,8 +430,8 @@ func (r *replay) item(i int, it *item) error {
 		clear(r.ends)
 	case itemHead:
 		if i == 0 {
-			r.base, r.first = raft.Index(it.n), it.term
-			r.last.end, r.last.term = r.base, r.first
+			r.base, r.baseTerm = raft.Index(it.n), it.term
+			r.last.end, r.last.term = r.base, r.baseTerm
 		} else if r.last.end != raft.Index(it.n) {
 			return fmt.Errorf("log ends at index %d, but this segment starts after %d", r.last.end, it.n)
 		}
@@ -442,7 +442,7 @@ func (r *replay) item(i int, it *item) error {
 	return nil
 }
 
-func (r *replay) entry(e raft.Entry) error {
+func (r *replay) applyEntry(e raft.Entry) error {
 	if e.First() != r.last.end+1 || e.Term < r.last.term {
 		return fmt.Errorf("entry %d-%d of term %d cannot follow index %d of term %d", e.First(), e.Index, e.Term, r.last.end, r.last.term)
 	}
@@ -463,7 +463,7 @@ func (r *replay) truncate(to raft.Index) error {
 		// covered r.base. Restart the log at the truncation point: all later entries are
 		// present.
 		r.base = to
-		r.first = 0
+		r.baseTerm = 0
 		r.entries = nil
 	}
 	n := len(r.entries)
@@ -481,9 +481,9 @@ func (r *replay) truncate(to raft.Index) error {
 	return nil
 }
 
-// gap returns the error for missing entries between the snapshot and the start of the log.
-// The error also wraps those of the given snapshots.
-func (r *replay) gap(numbers, old []uint64, found []SnapshotInfo) error {
+// gapError returns the error for missing entries between the snapshot and the start of the log. The
+// error also wraps the errors of the given snapshots.
+func (r *replay) gapError(numbers, old []uint64, found []SnapshotInfo) error {
 	have := "there is no snapshot"
 	if r.snapshot != nil {
 		have = fmt.Sprintf("the newest valid snapshot is at %d", r.snapshot.Index)
@@ -499,12 +499,12 @@ func (r *replay) gap(numbers, old []uint64, found []SnapshotInfo) error {
 	return errors.Join(all...)
 }
 
-// lacks returns an error if a corrupt snapshot cannot be rebuilt from the log. The
+// checkRebuildable returns an error if a corrupt snapshot cannot be rebuilt from the log. The
 // directory then has no other copy of data that may have been acknowledged. This can happen
 // after a crash between installing a snapshot and resetting the log. It can also happen
 // harmlessly, when a leader takes a snapshot of entries that it has not yet saved, but the
 // two cases are indistinguishable.
-func (r *replay) lacks(found []SnapshotInfo) error {
+func (r *replay) checkRebuildable(found []SnapshotInfo) error {
 	for _, s := range found {
 		at := s.Meta
 		if at.Index <= r.snapshotIndex() {
@@ -518,13 +518,13 @@ func (r *replay) lacks(found []SnapshotInfo) error {
 	return nil
 }
 
-// fit drops the entries that the snapshot covers. If the log does not match the snapshot
+// alignWithSnapshot drops the entries that the snapshot covers. If the log does not match the snapshot
 // (scenario 46), it drops all entries and returns false. That happens after a crash between
 // installing a leader's snapshot and resetting the log.
-func (r *replay) fit() (bool, error) {
+func (r *replay) alignWithSnapshot() (bool, error) {
 	index := r.snapshotIndex()
 	if r.base == index {
-		if r.snapshot != nil && r.first != 0 && r.first != r.snapshot.Term {
+		if r.snapshot != nil && r.baseTerm != 0 && r.baseTerm != r.snapshot.Term {
 			r.entries = nil
 			return false, nil
 		}
@@ -553,7 +553,7 @@ func (d *Dir) finishLoad(r *replay, old []uint64) error {
 	n := len(r.heads) - 1
 	l := &log{
 		id: d.identity.NodeID, size: r.heads[n].size, offset: r.offset, prev: r.prev, synced: r.synced,
-		behind: n > 0, unsynced: true, at: r.last, last: r.last, segments: r.passed, covered: r.snapshotIndex(),
+		earlierUnsynced: n > 0, unsynced: true, written: r.last, last: r.last, segments: r.skipped, covered: r.snapshotIndex(),
 	}
 	for i, h := range r.heads {
 		l.segments = append(l.segments, segment{number: h.number, end: r.ends[i]})
@@ -563,7 +563,7 @@ func (d *Dir) finishLoad(r *replay, old []uint64) error {
 		return err
 	}
 	l.file, d.log = f, l
-	d.tail = logEnd{l.at.end, l.offset}
+	d.tail = logEnd{l.written.end, l.offset}
 	if r.torn != nil {
 		if err := wipe(f, r.offset, l.size); err != nil {
 			return err
@@ -579,14 +579,14 @@ func (d *Dir) finishLoad(r *replay, old []uint64) error {
 	// Sync now if the caller will treat everything loaded as durable, or if a reset allows
 	// earlier segments to be deleted.
 	if d.opt.Sync || r.reset {
-		if err := d.storeEarlier(r); err != nil {
+		if err := d.syncEarlierSegments(r); err != nil {
 			return err
 		}
 		if err := f.Sync(); err != nil {
 			return err
 		}
 		l.synced = l.offset
-		l.behind = false
+		l.earlierUnsynced = false
 		l.unsynced = false
 	}
 	// Sync the directory too, since Compact relies on the snapshot found here being
@@ -595,12 +595,12 @@ func (d *Dir) finishLoad(r *replay, old []uint64) error {
 		return err
 	}
 	for _, number := range old {
-		if err := d.giveUp(segmentName(number), d.remove); err != nil {
+		if err := d.retire(segmentName(number), d.remove); err != nil {
 			return err
 		}
 		d.note("removed %s, which is no longer part of the log", segmentName(number))
 	}
-	if !d.begun {
+	if !d.logCreated {
 		return d.writeIdentity(d.identity, true)
 	}
 	return nil
@@ -624,10 +624,10 @@ func wipe(f File, from, to int64) error {
 	return f.Sync()
 }
 
-// storeEarlier rewrites and syncs the earlier segments that are not known to be durable.
+// syncEarlierSegments rewrites and syncs the earlier segments that are not known to be durable.
 // These exist only if the previous process ran without Options.Sync.
-func (d *Dir) storeEarlier(r *replay) error {
-	for i := len(r.heads) - 2; i >= 0 && !r.syncedWhole(i); i-- {
+func (d *Dir) syncEarlierSegments(r *replay) error {
+	for i := len(r.heads) - 2; i >= 0 && !r.isFullySynced(i); i-- {
 		f, err := d.fs.Open(d.file(segmentName(r.heads[i].number)))
 		if err != nil {
 			return err

@@ -10,27 +10,27 @@ import (
 
 // log is the write side of the write-ahead log.
 type log struct {
-	segments []segment // consecutive, oldest first; the last is the active segment
-	file     File      // the active segment
-	size     int64     // size of the active segment
-	offset   int64     // offset of the next record
-	prev     uint32    // header checksum of the last record, or of the segment if it has no records
-	synced   int64     // the active segment is durable up to this offset
-	behind   bool      // an earlier segment was not synced
-	unsynced bool      // the active segment has been written to since it was last synced
-	filled   bool      // a segment has filled up since the last Roll
+	segments        []segment // consecutive, oldest first; the last is the active segment
+	file            File      // the active segment
+	size            int64     // size of the active segment
+	offset          int64     // offset of the next record
+	prev            uint32    // header checksum of the last record, or of the segment if it has no records
+	synced          int64     // the active segment is durable up to this offset
+	earlierUnsynced bool      // an earlier segment was not synced
+	unsynced        bool      // the active segment has been written to since it was last synced
+	filled          bool      // a segment has filled up since the last Roll
 
-	at   mark // hard state and end of the log, counting only written records
-	last mark // hard state and end of the log, counting buffered records too
+	written mark // hard state and end of the log, counting only written records
+	last    mark // hard state and end of the log, counting buffered records too
 
 	buf     []byte    // records that are appended but not yet written, with room for their headers
 	pending []pending // the records in buf
-	// voidBefore is the number of the segment that holds a pending log reset, or 0. A reset
+	// resetSegment is the number of the segment that holds a pending log reset, or 0. A reset
 	// (raft.Save.Reset) is pending until it is known to be durable.
-	voidBefore uint64
-	covered    raft.Index // the newest snapshot covers the log up to this index
-	dead       error
-	id         raft.ID
+	resetSegment uint64
+	covered      raft.Index // the newest snapshot covers the log up to this index
+	dead         error
+	id           raft.ID
 }
 
 type segment struct {
@@ -55,7 +55,7 @@ type pending struct {
 	reset      bool // contains a reset
 }
 
-func (d *Dir) ready() (*log, error) {
+func (d *Dir) usableLog() (*log, error) {
 	switch {
 	case d.closed:
 		return nil, errClosed
@@ -67,9 +67,9 @@ func (d *Dir) ready() (*log, error) {
 	return d.log, nil
 }
 
-// die marks the log as dead. After a failed write or sync the contents of the disk are
+// markDead marks the log as dead. After a failed write or sync the contents of the disk are
 // unknown, and a second fsync may report success for data that was lost.
-func (l *log) die(err error) error {
+func (l *log) markDead(err error) error {
 	if l.dead == nil {
 		l.dead = fmt.Errorf("%w: %w", ErrDead, err)
 	}
@@ -79,14 +79,14 @@ func (l *log) die(err error) error {
 // Append buffers a Save; call Sync to make it durable. Append does not retain s. On error,
 // no part of s is appended.
 func (d *Dir) Append(s raft.Save) error {
-	l, err := d.ready()
+	l, err := d.usableLog()
 	if err != nil {
 		return err
 	}
 	if s.Empty() {
 		return nil
 	}
-	after, err := l.follow(s)
+	after, err := l.stateAfter(s)
 	if err != nil {
 		return err
 	}
@@ -119,8 +119,8 @@ func (d *Dir) Append(s raft.Save) error {
 	return nil
 }
 
-// follow checks that s is contiguous with the log and returns the state after it.
-func (l *log) follow(s raft.Save) (mark, error) {
+// stateAfter checks that s is contiguous with the log and returns the state after it.
+func (l *log) stateAfter(s raft.Save) (mark, error) {
 	m := l.last
 	if s.HardState != nil {
 		m.hard = *s.HardState
@@ -158,12 +158,12 @@ func (l *log) openRecord() {
 // necessarily a host crash. After ErrNoSpace, a prefix may have been written and the rest
 // remains buffered; see Reserve.
 func (d *Dir) Flush() error {
-	l, err := d.ready()
+	l, err := d.usableLog()
 	if err != nil {
 		return err
 	}
 	if err = d.flush(l); err != nil && !errors.Is(err, ErrNoSpace) {
-		err = l.die(err)
+		err = l.markDead(err)
 	}
 	return err
 }
@@ -171,19 +171,19 @@ func (d *Dir) Flush() error {
 // Sync writes the appended Saves and, if Options.Sync is set, makes them durable. If it
 // returns ErrNoSpace, it may have stored only some of them, in order; see Reserve.
 func (d *Dir) Sync() error {
-	l, err := d.ready()
+	l, err := d.usableLog()
 	if err != nil {
 		return err
 	}
 	flushed := d.flush(l)
 	if flushed != nil && !errors.Is(flushed, ErrNoSpace) {
-		return l.die(flushed)
+		return l.markDead(flushed)
 	}
 	if !d.opt.Sync || !l.unsynced {
 		return flushed
 	}
 	if err := l.file.Sync(); err != nil {
-		return l.die(d.segmentError(l, err))
+		return l.markDead(d.segmentError(l, err))
 	}
 	l.synced, l.unsynced = l.offset, false
 	return flushed
@@ -213,31 +213,31 @@ func (d *Dir) flush(l *log) error {
 			}
 			if err := d.rotate(l, bytes, l.size*segmentGrowth); err != nil {
 				if errors.Is(err, ErrNoSpace) {
-					l.hold(i)
+					l.keepPending(i)
 				}
 				return err
 			}
 			from, at = i, l.offset
 			l.filled = true
 		}
-		l.sealRecord(p, at)
+		l.fillRecordHead(p, at)
 		at += bytes
 		if p.reset {
-			l.voidBefore = l.segments[len(l.segments)-1].number
+			l.resetSegment = l.segments[len(l.segments)-1].number
 		}
-		l.at = p.after
-		l.segments[len(l.segments)-1].end = l.at.end
+		l.written = p.after
+		l.segments[len(l.segments)-1].end = l.written.end
 	}
 	if err := d.write(l, l.pending[from:], at); err != nil {
 		return err
 	}
-	if l.voidBefore != 0 {
+	if l.resetSegment != 0 {
 		if err := d.syncReset(l); err != nil {
 			return err
 		}
 	}
 	d.mu.Lock()
-	d.tail = logEnd{l.at.end, l.offset}
+	d.tail = logEnd{l.written.end, l.offset}
 	d.mu.Unlock()
 	l.pending = l.pending[:0]
 	l.buf = l.buf[:0]
@@ -245,7 +245,7 @@ func (d *Dir) flush(l *log) error {
 		l.buf = nil
 	}
 	if at > l.size/2 {
-		d.prepareAhead(l.size, false)
+		d.prepareSpareIfNeeded(l.size, false)
 	}
 	return nil
 }
@@ -259,16 +259,16 @@ func (d *Dir) syncReset(l *log) error {
 	}
 	l.synced, l.unsynced = l.offset, false
 	for i := range l.segments {
-		if l.segments[i].number < l.voidBefore {
+		if l.segments[i].number < l.resetSegment {
 			l.segments[i].end = 0
 		}
 	}
-	l.voidBefore = 0
+	l.resetSegment = 0
 	return nil
 }
 
-// sealRecord fills in the header of a record that will be written at the given offset.
-func (l *log) sealRecord(p *pending, at int64) {
+// fillRecordHead fills in the header of a record that will be written at the given offset.
+func (l *log) fillRecordHead(p *pending, at int64) {
 	n := p.end - p.start
 	rec := l.buf[p.start-recordHeadBytes:][:recordBytes(n)]
 	l.prev = putRecord(rec, n, l.prev, l.synced, l.place(at))
@@ -294,12 +294,12 @@ func (d *Dir) write(l *log, records []pending, end int64) error {
 	return nil
 }
 
-// Roll ends the active segment early, so that Compact can retire it although little is written.
-// It does nothing while the disk is full, or if a segment has filled up since the last call. So
-// if Roll is called periodically, no segment stays active for more than two periods, and a busy
-// log keeps its large segments.
+// Roll ends the active segment early, so that Compact can retire the segment even if little is written.
+// It does nothing while the disk is full, or if a segment has filled up since the last call. So if Roll
+// is called periodically, no segment stays active for more than two periods, and a busy log keeps its
+// large segments.
 func (d *Dir) Roll() error {
-	l, err := d.ready()
+	l, err := d.usableLog()
 	if err != nil {
 		return err
 	}
@@ -311,10 +311,10 @@ func (d *Dir) Roll() error {
 	// The new segment is small, because writes wait while it is filled with zeros.
 	switch err := d.rotate(l, 0, firstSegmentBytes); {
 	case errors.Is(err, ErrNoSpace):
-		d.setFull(nil) // the log continues in the active segment, and Reserve judges its room
+		d.setFull(nil) // the log continues in the active segment, and Reserve will check how much room is left there
 		return nil
 	case err != nil:
-		return l.die(err)
+		return l.markDead(err)
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -325,17 +325,17 @@ func (d *Dir) Roll() error {
 // rotate starts a new segment of about the given size, with room for a record of the given bytes.
 func (d *Dir) rotate(l *log, bytes, size int64) error {
 	old := l.file
-	if l.unsynced && (d.opt.Sync || l.voidBefore != 0) {
+	if l.unsynced && (d.opt.Sync || l.resetSegment != 0) {
 		if err := old.Sync(); err != nil {
 			return d.segmentError(l, err)
 		}
 		l.synced, l.unsynced = l.offset, false
 	}
-	l.behind = l.behind || l.unsynced
+	l.earlierUnsynced = l.earlierUnsynced || l.unsynced
 	cur := l.segments[len(l.segments)-1]
 	end, prev := l.offset, l.prev
 	next := segmentHead{number: cur.number + 1, prevEnd: end, prevSum: prev}
-	if !l.behind {
+	if !l.earlierUnsynced {
 		next.flags = flagSynced
 	}
 	next.size = min(d.opt.SegmentBytes, max(firstSegmentBytes, size))
@@ -343,7 +343,7 @@ func (d *Dir) rotate(l *log, bytes, size int64) error {
 	oldPlace := l.place(end)
 	oldSynced := l.synced
 	sync := d.opt.Sync
-	if err := d.begin(l, next, l.at); err != nil {
+	if err := d.beginSegment(l, next, l.written); err != nil {
 		if errors.Is(err, ErrNoSpace) {
 			return err
 		}
@@ -375,7 +375,7 @@ func writeSeal(f File, next uint64, at place, prev uint32, synced int64) error {
 // snapshot must cover that index. Unless the disk is full, Compact keeps the entries after
 // the second newest snapshot, in case the newest turns out to be corrupt.
 func (d *Dir) Compact(upTo raft.Index) error {
-	l, err := d.ready()
+	l, err := d.usableLog()
 	if err != nil {
 		return err
 	}
@@ -386,36 +386,36 @@ func (d *Dir) Compact(upTo raft.Index) error {
 	if d.Space() == nil {
 		upTo = min(upTo, d.olderSnapshot())
 	}
-	if err := d.shorten(l, upTo); err != nil {
-		return l.die(err)
+	if err := d.retireSegments(l, upTo); err != nil {
+		return l.markDead(err)
 	}
 	return nil
 }
 
-// retirable returns how many of the oldest segments hold no valid entries after index upTo.
+// countRetirable returns how many of the oldest segments hold no valid entries after index upTo.
 //
-// If a segment ends before an earlier one does, it has truncated that one's later entries. Both can
-// go once the truncation is durable: after a crash between their removals, Load needs it to reach
-// back to the snapshot.
-func (l *log) retirable(upTo raft.Index) (count int) {
+// If a segment ends before an earlier segment does, it has truncated the earlier segment's later
+// entries. Both segments can be retired only once the truncation is durable: after a crash between the
+// two removals, Load needs the truncation in order to reach back to the snapshot.
+func (l *log) countRetirable(upTo raft.Index) (count int) {
 	for i, s := range l.segments[:len(l.segments)-1] {
 		switch {
 		case s.end <= upTo:
 			count = i + 1
-		case l.behind:
+		case l.earlierUnsynced:
 			return count
 		}
 	}
 	return count
 }
 
-// shorten retires the segments that hold no valid entries after index upTo. Their files are
+// retireSegments retires the segments that hold no valid entries after index upTo. Their files are
 // not reused, because torn writes can be detected only if zeros follow the end of the log.
-func (d *Dir) shorten(l *log, upTo raft.Index) error {
-	defer d.sweepInBackground() // last, or the directory's sync could wait for a deletion
+func (d *Dir) retireSegments(l *log, upTo raft.Index) error {
+	defer d.sweepInBackground() // start the sweep last, or the directory's sync could wait for a deletion
 	before := len(l.segments)
-	for range l.retirable(upTo) {
-		err := d.giveUp(segmentName(l.segments[0].number), d.removeLater)
+	for range l.countRetirable(upTo) {
+		err := d.retire(segmentName(l.segments[0].number), d.removeLater)
 		if inUse(err) {
 			break // retry at the next compaction; removing later segments would leave a gap
 		}

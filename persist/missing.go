@@ -21,7 +21,7 @@ var ErrMissing = errors.New("data directory is incomplete")
 // Writing a new snapshot repairs the loss of any file except the identity and the active
 // segment.
 func (d *Dir) CheckFiles() error {
-	l, err := d.ready()
+	l, err := d.usableLog()
 	if err != nil {
 		return err
 	}
@@ -35,7 +35,7 @@ func (d *Dir) CheckFiles() error {
 	return missing
 }
 
-// checkedFiles is what earlier calls of CheckFiles found.
+// checkedFiles holds the results of earlier calls of CheckFiles.
 type checkedFiles struct {
 	// intact holds the modification time at which each file was last found intact. A file is
 	// read again only if that time changes. The active segment is not included.
@@ -45,8 +45,8 @@ type checkedFiles struct {
 	offset  int64
 }
 
-// A contentCheck reports whether a file still holds what this process expects. An error leaves
-// that open: the process may merely be out of file descriptors.
+// A contentCheck reports whether a file still holds what this process expects. After an error the
+// answer is unknown: the process may merely be out of file descriptors.
 type contentCheck func() (intact bool, err error)
 
 func (d *Dir) statFiles(l *log) error {
@@ -59,9 +59,9 @@ func (d *Dir) statFiles(l *log) error {
 		if last, ok := d.checked.intact[name]; !ok || !last.Equal(modified) {
 			switch ok, err := content(); {
 			case err != nil:
-				return nil // the next call tries again
+				return nil // the next call retries
 			case !ok:
-				return d.overwritten(name)
+				return d.overwrittenError(name)
 			}
 		}
 		intact[name] = modified
@@ -91,7 +91,7 @@ func (d *Dir) statFiles(l *log) error {
 	return d.checkActiveSegment(l)
 }
 
-func (d *Dir) overwritten(name string) error {
+func (d *Dir) overwrittenError(name string) error {
 	return fmt.Errorf("%s was emptied or overwritten", d.file(name))
 }
 
@@ -152,7 +152,7 @@ func (d *Dir) checkActiveSegment(l *log) error {
 	if _, err := d.fs.ModTime(d.file(name)); err != nil {
 		return err
 	}
-	if err := stillNamed(l.file, d.file(name)); err != nil {
+	if err := checkSameFile(l.file, d.file(name)); err != nil {
 		return err
 	}
 	ends := []int64{l.offset}
@@ -162,9 +162,9 @@ func (d *Dir) checkActiveSegment(l *log) error {
 	for _, end := range ends {
 		switch ok, err := recordEndsAt(l.file, end); {
 		case err != nil:
-			return nil // the next call tries again
+			return nil // the next call retries
 		case !ok:
-			return d.overwritten(name)
+			return d.overwrittenError(name)
 		}
 	}
 	d.checked.segment, d.checked.offset = number, l.offset

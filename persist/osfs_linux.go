@@ -25,9 +25,9 @@ func freeBytes(path string) (int64, error) {
 	return int64(st.Bavail) * int64(st.Bsize), nil
 }
 
-// removeFile deletes a file, and frees its blocks in steps if nobody else has it. On a file system
-// that discards blocks as it frees them, a sync of the log then waits for one step instead of the
-// whole file.
+// removeFile deletes a file, and frees its blocks in steps if the file has no other link and is not
+// open elsewhere. On a file system that discards blocks as it frees them, a sync of the log then waits
+// for one step instead of the whole file.
 func removeFile(path string) error {
 	info, err := os.Lstat(path)
 	if err != nil || !info.Mode().IsRegular() || info.Size() <= stepBytes {
@@ -45,16 +45,16 @@ func removeFile(path string) error {
 	if isLinked(f) {
 		return nil
 	}
-	// Without the sync, a crash could bring the name back with a part of the content. If it fails,
-	// the file is deleted all the same, but freed at once.
+	// Without the sync, a crash could bring the name back with a part of the content. If the sync fails,
+	// the file is still deleted, but its blocks are freed in one step.
 	if syncDir(filepath.Dir(path)) == nil && isOnlyOpener(f) {
 		shrink(info.Size(), f.Truncate)
 	}
 	return nil
 }
 
-// shrink truncates a file until at most one step is left. It does not pause between the steps,
-// because a snapshot, and on a full disk the log, waits for all of them.
+// shrink truncates a file until at most one step is left. It does not pause between the steps, because
+// a snapshot, and on a full disk the log, waits for all the steps.
 func shrink(size int64, truncate func(size int64) error) {
 	for size > stepBytes {
 		size -= stepBytes

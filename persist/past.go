@@ -22,7 +22,7 @@ type Past struct {
 	Identity  Identity
 	Snapshots []raft.SnapshotMeta // oldest first, without Sum
 	Torn      *Torn               // the unfinished write that LogEnd or CheckEnd last found at the end of the log
-	segments  []begun             // oldest first; there may be gaps
+	segments  []segmentStart      // oldest first; there may be gaps
 	dir       *Dir
 	heads     map[string]head // cached file headers by name
 	newest    uint64          // highest segment number when p was opened, even if that segment is unreadable
@@ -39,11 +39,11 @@ type unreadHead struct {
 // head is the immutable header of a segment or, if segment.number is 0, of a snapshot.
 type head struct {
 	snapshot raft.SnapshotMeta
-	segment  begun
+	segment  segmentStart
 }
 
-// begun describes a segment, including the last log index that precedes it.
-type begun struct {
+// A segmentStart describes a segment, including the last log index that precedes it.
+type segmentStart struct {
 	number uint64
 	size   int64
 	from   raft.Index
@@ -79,27 +79,28 @@ func (p *Past) CheckEnd() error {
 	return err
 }
 
-// LogEnd returns the index at which the log ends, whatever the snapshots hold. It fails like CheckEnd.
+// LogEnd returns the index at which the log ends, regardless of the snapshots. It fails in the same
+// cases as CheckEnd.
 func (p *Past) LogEnd() (raft.Index, error) {
 	switch {
-	case p.newest == 0 && (p.dir.begun || len(p.Snapshots) > 0):
+	case p.newest == 0 && (p.dir.logCreated || len(p.Snapshots) > 0):
 		return 0, damage(segmentName(1), 0, "the log is missing")
 	case p.newest == 0:
 		return 0, nil
 	}
-	r := &replay{d: p.dir, provesEnd: true}
+	r := &replay{d: p.dir, verifyEnd: true}
 	if err := r.readHead(p.newest); err != nil {
 		return 0, err
 	}
-	if _, err := p.dir.begunAt(p.newest); err != nil {
+	if _, err := p.dir.readSegmentStart(p.newest); err != nil {
 		return 0, err
 	}
-	err := r.walk(0, func() error { return r.give(r.last.end, r.last.hard.Commit, nil) })
+	err := r.walk(0, func() error { return r.deliver(r.last.end, r.last.hard.Commit, nil) })
 	p.Torn = r.torn
 	if err != nil || !r.sealed {
 		return r.last.end, err
 	}
-	_, err = p.dir.begunAt(p.newest + 1) // a running node may have started it meanwhile
+	_, err = p.dir.readSegmentStart(p.newest + 1) // a running node may have started the next segment meanwhile
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, damage(segmentName(p.newest+1), 0, "file is missing")
 	}
@@ -135,7 +136,7 @@ func (p *Past) read(names []string) {
 		h, ok := p.heads[name]
 		if !ok {
 			var err error
-			if h, ok, err = p.dir.headOf(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			if h, ok, err = p.dir.readFileHead(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 				number, _ := parseNumber(name, segmentSuffix)
 				p.unread = append(p.unread, unreadHead{name, number, err})
 			}
@@ -152,22 +153,22 @@ func (p *Past) read(names []string) {
 		heads[name] = h
 	}
 	p.heads = heads
-	slices.SortFunc(p.segments, func(a, b begun) int { return cmp.Compare(a.number, b.number) }) // names do not sort numerically beyond 999999
+	slices.SortFunc(p.segments, func(a, b segmentStart) int { return cmp.Compare(a.number, b.number) }) // names do not sort numerically beyond 999999
 	slices.SortFunc(p.Snapshots, func(a, b raft.SnapshotMeta) int { return cmp.Compare(a.Index, b.Index) })
 }
 
-// headOf reads the header of a segment or snapshot. ok is false for any other file.
-func (d *Dir) headOf(name string) (h head, ok bool, err error) {
+// readFileHead reads the header of a segment or snapshot. ok is false for any other file.
+func (d *Dir) readFileHead(name string) (h head, ok bool, err error) {
 	if n, is := parseNumber(name, segmentSuffix); is {
-		s, err := d.begunAt(n)
+		s, err := d.readSegmentStart(n)
 		return head{segment: s}, true, err
 	}
-	info, is := d.lookAt(name, checkHeader)
+	info, is := d.inspectSnapshot(name, checkHeader)
 	return head{snapshot: info.Meta}, is, info.Err
 }
 
-// begunAt reads a segment's header and first record.
-func (d *Dir) begunAt(number uint64) (s begun, err error) {
+// readSegmentStart reads a segment's header and first record.
+func (d *Dir) readSegmentStart(number uint64) (s segmentStart, err error) {
 	name := segmentName(number)
 	f, err := d.fs.Open(d.file(name))
 	if err != nil {
@@ -204,7 +205,7 @@ func (d *Dir) begunAt(number uint64) (s begun, err error) {
 	if it.kind != itemHead {
 		return s, damage(name, segmentHeadBytes, "the first record has no head item")
 	}
-	return begun{number: number, size: h.size, from: raft.Index(it.n), synced: h.flags&flagSynced != 0}, nil
+	return segmentStart{number: number, size: h.size, from: raft.Index(it.n), synced: h.flags&flagSynced != 0}, nil
 }
 
 // Starts returns, for each segment in order, the last log index that precedes it. These
@@ -247,7 +248,7 @@ func (p *Past) Entries(after raft.Index, visit func(e raft.Entry, committed bool
 				return err
 			}
 		}
-		if err := r.walk(i, func() error { return r.give(after, r.last.hard.Commit, visit) }); err != nil {
+		if err := r.walk(i, func() error { return r.deliver(after, r.last.hard.Commit, visit) }); err != nil {
 			return err
 		}
 		i++
@@ -255,7 +256,7 @@ func (p *Past) Entries(after raft.Index, visit func(e raft.Entry, committed bool
 			r, i = &replay{d: p.dir}, 0 // drop the uncommitted entries, since the missing segment may have held entries that replaced them
 		}
 	}
-	return r.give(after, r.last.end, visit)
+	return r.deliver(after, r.last.end, visit)
 }
 
 const walkBytes = 1 << 20
@@ -311,11 +312,11 @@ func (r *replay) resume(i int, each func() error) error {
 		}
 		if ok {
 			// Copy the payload: the entries alias it, and the buffer is reused.
-			err = r.record(i, bytes.Clone(rec[recordHeadBytes:][:h.length]))
+			err = r.applyRecord(i, bytes.Clone(rec[recordHeadBytes:][:h.length]))
 		}
 		unreadableTail := last && !ok
 		switch {
-		case unreadableTail && !r.follows && (!blank || r.provesEnd):
+		case unreadableTail && !r.tailing && (!blank || r.verifyEnd):
 			return r.checkEnd(f, i)
 		case last && (!ok || err != nil): // a write is in progress, or a new segment has been started
 			return nil
@@ -332,8 +333,9 @@ func (r *replay) resume(i int, each func() error) error {
 	return nil
 }
 
-// checkEnd returns an error if the invalid record at r.offset of the newest segment is corrupt,
-// by the rules of Load. A running node may be writing it, so it must be corrupt in two reads.
+// checkEnd returns an error if the invalid record at r.offset of the newest segment is corrupt, by the
+// rules of Load. A running node may be writing the record, so the record counts as corrupt only if two
+// reads agree.
 func (r *replay) checkEnd(f File, i int) (corruption error) {
 	whole := replay{heads: r.heads, offset: r.offset, buf: make([]byte, r.heads[i].size)}
 	at := place{node: r.heads[i].node, segment: r.heads[i].number, offset: r.offset}
@@ -348,7 +350,7 @@ func (r *replay) checkEnd(f File, i int) (corruption error) {
 				return nil // the write has completed meanwhile
 			}
 		}
-		if _, corruption = whole.endOf(i, next); corruption == nil {
+		if _, corruption = whole.classifyInvalidRecord(i, next); corruption == nil {
 			r.torn = whole.torn
 			return nil
 		}
@@ -356,12 +358,12 @@ func (r *replay) checkEnd(f File, i int) (corruption error) {
 	return corruption
 }
 
-// give removes the entries with Index <= to from r, and visits those with Index > after.
-func (r *replay) give(after, to raft.Index, visit func(e raft.Entry, committed bool) error) error {
+// deliver removes the entries with Index <= to from r, and visits those with Index > after.
+func (r *replay) deliver(after, to raft.Index, visit func(e raft.Entry, committed bool) error) error {
 	n := 0
 	for ; n < len(r.entries) && r.entries[n].Index <= to; n++ {
 		e := r.entries[n]
-		r.base, r.first = e.Index, 0
+		r.base, r.baseTerm = e.Index, 0
 		if e.Index <= after {
 			continue
 		}

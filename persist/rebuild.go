@@ -98,8 +98,8 @@ func Restore(file, dir string, self raft.Member, cluster string, o Options) (raf
 // corruption that would make Load fail (see Contents.Stops). It returns the directory to
 // which it moved the old files.
 //
-// If Recover is interrupted, call it again to resume. Once it has begun to move the old
-// files, Open rejects the directory until then.
+// If Recover is interrupted, call it again to resume. Once Recover has begun to move the old files,
+// Open rejects the directory until a Recover has completed.
 func Recover(dir string, self raft.Member, cluster string, o Options) (replaced string, err error) {
 	o = o.withDefaults()
 	o.Sync = true
@@ -167,9 +167,9 @@ func RecoveryBegun(dir string, f FS) (bool, error) {
 	return at >= movingAway, err
 }
 
-// finished returns ErrUnfinished if a Recover or Restore was interrupted. Otherwise a node
+// checkRebuildFinished returns ErrUnfinished if a Recover or Restore was interrupted. Otherwise a node
 // would start with an empty log, which the rebuilt directory would later overwrite.
-func (d *Dir) finished() error {
+func (d *Dir) checkRebuildFinished() error {
 	b := builder{dir: d.path, opt: d.opt}
 	at, err := b.stage()
 	switch {
@@ -234,7 +234,7 @@ func (b *builder) prepare() error {
 	if stops := c.Stops(); len(stops) > 0 {
 		return errors.Join(stops...)
 	}
-	entries, hard, err := c.lastResort(b.self)
+	entries, hard, err := c.recoveredLog(b.self)
 	if err != nil {
 		return err
 	}
@@ -248,9 +248,9 @@ func (b *builder) prepare() error {
 	return b.build(r, c.Snapshot, hard, entries)
 }
 
-// lastResort returns the entries and hard state of the recovered log: the old entries
+// recoveredLog returns the entries and hard state of the recovered log: the old entries
 // followed by a single-voter configuration, all committed.
-func (c *Contents) lastResort(self raft.Member) ([]raft.Entry, raft.HardState, error) {
+func (c *Contents) recoveredLog(self raft.Member) ([]raft.Entry, raft.HardState, error) {
 	hard := raft.HardState{Term: c.HardState.Term, Vote: self.ID}
 	if c.Snapshot != nil {
 		hard.Commit, hard.Term = c.Snapshot.Index, max(hard.Term, c.Snapshot.Term)
@@ -299,7 +299,7 @@ func (b *builder) build(r *SnapshotReader, meta *raft.SnapshotMeta, hard raft.Ha
 	}
 	save := raft.Save{HardState: &hard}
 	if meta != nil {
-		fresh, err := d.firstSnapshot(write, *meta, raft.Configuration{Members: []raft.Member{b.self}})
+		fresh, err := d.writeFirstSnapshot(write, *meta, raft.Configuration{Members: []raft.Member{b.self}})
 		if err != nil {
 			return err
 		}
@@ -327,7 +327,7 @@ func (b *builder) build(r *SnapshotReader, meta *raft.SnapshotMeta, hard raft.Ha
 	return d.Close()
 }
 
-func (d *Dir) firstSnapshot(write func(io.Writer) error, meta raft.SnapshotMeta, c raft.Configuration) (raft.SnapshotMeta, error) {
+func (d *Dir) writeFirstSnapshot(write func(io.Writer) error, meta raft.SnapshotMeta, c raft.Configuration) (raft.SnapshotMeta, error) {
 	w, err := d.CreateSnapshot(meta.Index, meta.Term, c)
 	if err != nil {
 		return raft.SnapshotMeta{}, err

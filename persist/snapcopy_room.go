@@ -7,8 +7,9 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// PruningHelps reports whether WriteCopy, which has failed with copyErr, lacked only space that the history
-// takes. A snapshot with that content would then fit. It runs dump to learn the size, and changes no file.
+// PruningHelps reports whether pruning the history would free the space that WriteCopy lacked when it
+// failed with copyErr. A snapshot with the same content would then fit. PruningHelps calls dump to learn
+// the size, and changes no file.
 func (d *Dir) PruningHelps(copyErr error, meta raft.SnapshotMeta, dump func(io.Writer) error) bool {
 	if !isAny(copyErr, diskFullErrors) && !errors.Is(copyErr, errCopyDeleted) {
 		return false
@@ -22,7 +23,8 @@ func (d *Dir) PruningHelps(copyErr error, meta raft.SnapshotMeta, dump func(io.W
 	if err != nil {
 		return false
 	}
-	// If the copy should have fitted, the free space can't be relied on, as under a disk quota.
+	// If the copy should have fitted in the free space, the reported free space is unreliable, as it is
+	// under a disk quota.
 	size := int64(measured.Bytes)
 	return size > free || size <= prunable
 }
@@ -31,11 +33,11 @@ func (d *Dir) PruningHelps(copyErr error, meta raft.SnapshotMeta, dump func(io.W
 func (d *Dir) prunableBytes() int64 {
 	d.trimming.Lock()
 	defer d.trimming.Unlock()
-	p, names, err := d.history()
+	p, names, err := d.openHistory()
 	if err != nil {
 		return 0
 	}
-	_, bytes := p.parts(names)
+	_, bytes := p.historyFiles(names)
 	return bytes
 }
 

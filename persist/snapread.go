@@ -34,7 +34,7 @@ type SnapshotReader struct {
 	total  uint64
 	err    error
 
-	packed bool // blocks are checked, but not decompressed or returned
+	skipDecompression bool // blocks are checked, but not decompressed or returned
 }
 
 // A snapshotSource is a File or a stream. A SnapshotReader reads it in order, each byte once.
@@ -123,7 +123,7 @@ func (r *SnapshotReader) next() ([]byte, error) {
 	runtime.Gosched() // let goroutines that serve requests run; see SnapshotWriter.Write
 	var head [blockHeadBytes]byte
 	if err := readFull(r.f, head[:], r.offset); err != nil {
-		return nil, cutShort(r.name, r.offset, err)
+		return nil, wrapReadError(r.name, r.offset, err)
 	}
 	kind := binary.LittleEndian.Uint32(head[0:])
 	stored := binary.LittleEndian.Uint32(head[4:])
@@ -135,7 +135,7 @@ func (r *SnapshotReader) next() ([]byte, error) {
 	r.data = slices.Grow(r.data[:0], int(stored))
 	data := r.data[:stored]
 	if err := readFull(r.f, data, r.offset+blockHeadBytes); err != nil {
-		return nil, cutShort(r.name, r.offset, err)
+		return nil, wrapReadError(r.name, r.offset, err)
 	}
 	if blockSum(r.blocks, head[:], data) != binary.LittleEndian.Uint32(head[12:]) {
 		return nil, damage(r.name, r.offset, "block checksum mismatch")
@@ -144,7 +144,7 @@ func (r *SnapshotReader) next() ([]byte, error) {
 		return nil, r.end(data)
 	}
 	var out []byte
-	if !r.packed {
+	if !r.skipDecompression {
 		var err error
 		if out, err = r.unpack(kind, data, content); err != nil {
 			return nil, err
@@ -175,8 +175,8 @@ func (r *SnapshotReader) unpack(kind uint32, data []byte, content uint32) (out [
 	return out, nil
 }
 
-// cutShort wraps a read error. It reports a premature end of file as corruption.
-func cutShort(name string, offset int64, err error) error {
+// wrapReadError wraps a read error. It reports a premature end of file as corruption.
+func wrapReadError(name string, offset int64, err error) error {
 	if err == io.ErrUnexpectedEOF {
 		return damage(name, offset, "unexpected end of file")
 	}
@@ -215,7 +215,7 @@ func (d *Dir) readMeta(name string, check snapshotCheck) (raft.SnapshotMeta, err
 	if check == checkHeader {
 		return r.meta, nil
 	}
-	r.packed = check == checkSums
+	r.skipDecompression = check == checkSums
 	for err == nil {
 		_, err = r.next()
 	}
@@ -285,7 +285,7 @@ func (d *Dir) OpenNewestRaw() (*RawSnapshot, error) {
 
 // SnapshotReceiver stores a snapshot that another member sends in chunks.
 type SnapshotReceiver struct {
-	unnamed
+	tempSnapshot
 	at uint64
 }
 
@@ -296,7 +296,7 @@ func (d *Dir) ReceiveSnapshot(meta raft.SnapshotMeta) (*SnapshotReceiver, error)
 	if err != nil {
 		return nil, err
 	}
-	return &SnapshotReceiver{unnamed: u}, nil
+	return &SnapshotReceiver{tempSnapshot: u}, nil
 }
 
 // Open opens the received snapshot for reading before Finish is called.
@@ -323,7 +323,7 @@ func (r *SnapshotReceiver) WriteAt(p []byte, offset uint64) error {
 		return fmt.Errorf("snapshot at %d: unexpected chunk of %d bytes at offset %d; %d of %d bytes have been received: %w", r.meta.Index, len(p), offset, r.at, r.meta.Bytes, errOffset)
 	}
 	if err := r.write(p, int64(offset)); err != nil {
-		return r.failed(err)
+		return r.recordError(err)
 	}
 	r.at += uint64(len(p))
 	return nil
@@ -337,7 +337,7 @@ func (r *SnapshotReceiver) Finish() error {
 	}
 	defer r.Abort()
 	if r.at != r.meta.Bytes {
-		r.failed(fmt.Errorf("received only %d of %d bytes: %w", r.at, r.meta.Bytes, errOffset))
+		r.recordError(fmt.Errorf("received only %d of %d bytes: %w", r.at, r.meta.Bytes, errOffset))
 	}
 	return r.publish()
 }

@@ -22,7 +22,7 @@ func incompressible(n int) []byte {
 func TestLargeFilesAreSyncedInSteps(t *testing.T) {
 	const steps = 8
 	for name, write := range map[string]func(*Dir){
-		"spare segment": func(d *Dir) { d.prepare(steps * stepBytes) },
+		"spare segment": func(d *Dir) { d.createSpare(steps * stepBytes) },
 		"snapshot":      func(d *Dir) { writeSnapshot(t, d, 1, incompressible(steps*stepBytes)) },
 	} {
 		m := NewMemFS()

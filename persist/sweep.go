@@ -1,10 +1,11 @@
 package persist
 
-// Deleting a full segment takes tens of milliseconds, for which the log must not wait. So the log only
-// gives it a temporary name, and sweep deletes it. After a crash, Load deletes all temporary files.
+// Deleting a full segment takes tens of milliseconds, and the log must not wait that long. So the log
+// only gives the segment a temporary name, and sweep deletes the file later. After a crash, Load
+// deletes all temporary files.
 
-// removeLater takes a file out of the directory's contents, and leaves its deletion to sweep. It
-// deletes the file itself if there is no other goroutine, or if the log is waiting for the space.
+// removeLater renames a file to a temporary name, and leaves its deletion to sweep. It deletes the file
+// at once if there is no other goroutine, or if the log is waiting for the space.
 func (d *Dir) removeLater(name string) error {
 	if d.opt.Go == nil || d.Space() != nil {
 		return d.remove(name)
@@ -16,14 +17,14 @@ func (d *Dir) removeLater(name string) error {
 	return nil
 }
 
-// abandon leaves a temporary file to the next sweep.
+// abandon queues a temporary file for deletion by the next sweep.
 func (d *Dir) abandon(tmp string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.abandoned = append(d.abandoned, tmp)
 }
 
-// discard removes a temporary file, or leaves that to the next sweep.
+// discard removes a temporary file. If that fails, it leaves the file to the next sweep.
 func (d *Dir) discard(tmp string) {
 	if d.remove(tmp) != nil {
 		d.abandon(tmp)
@@ -40,8 +41,8 @@ func (d *Dir) sweepInBackground() {
 	}
 }
 
-// sweep deletes the abandoned files. It first waits for a sweep that is in progress, so their space is
-// free when it returns. A file that can't be deleted stays abandoned.
+// sweep deletes the abandoned files. It first waits for a sweep that is in progress, so the files'
+// space is free when it returns. A file that can't be deleted stays abandoned.
 func (d *Dir) sweep() {
 	d.sweeping.Lock()
 	defer d.sweeping.Unlock()
@@ -58,7 +59,7 @@ func (d *Dir) sweep() {
 	}
 }
 
-// inBackground runs f through Options.Go, which must be set. Close waits for it.
+// inBackground runs f through Options.Go, which must be set. Close waits for f to return.
 func (d *Dir) inBackground(f func()) {
 	d.background.Add(1)
 	d.opt.Go(func() {

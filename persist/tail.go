@@ -18,7 +18,7 @@ type Tail struct {
 // Tail returns a Tail that starts after the given index.
 func (p *Past) Tail(after raft.Index) *Tail { return &Tail{past: p, after: after} }
 
-// errReached ends a walk at the index that was asked for.
+// errReached ends a walk at the requested index.
 var errReached = errors.New("reached")
 
 // Read visits the next entries, up to the given index or the end of the log. The indexes have gaps
@@ -26,14 +26,14 @@ var errReached = errors.New("reached")
 // the caller must check by other means that the node will not replace them.
 func (t *Tail) Read(to raft.Index, visit func(raft.Entry) error) error {
 	give := func(upTo raft.Index) error {
-		return t.replay.give(t.after, min(upTo, to), func(e raft.Entry, _ bool) error { return visit(e) })
+		return t.replay.deliver(t.after, min(upTo, to), func(e raft.Entry, _ bool) error { return visit(e) })
 	}
 	committed := func() error {
 		if err := give(t.replay.last.hard.Commit); err != nil {
 			return err
 		}
 		if min(t.replay.last.hard.Commit, t.replay.last.end) >= to {
-			return errReached // reading on would only fill the memory
+			return errReached // reading further would only use memory
 		}
 		return nil
 	}
@@ -48,7 +48,7 @@ func (t *Tail) Read(to raft.Index, visit func(raft.Entry) error) error {
 	for {
 		r := t.replay
 		number := r.heads[t.segment].number
-		// The next segment's header records where this one ends. It may be missing or unfinished.
+		// The next segment's header records where this one ends. That header may be missing or unfinished.
 		hasNext := t.segment+1 < len(r.heads) || r.readHead(number+1) == nil
 		if err := r.resume(t.segment, committed); errors.Is(err, errReached) {
 			return nil
@@ -60,7 +60,7 @@ func (t *Tail) Read(to raft.Index, visit func(raft.Entry) error) error {
 			r.offset, r.prev = segmentHeadBytes, r.sums[t.segment]
 			continue
 		}
-		later := slices.IndexFunc(t.past.segments, func(s begun) bool { return s.number > number })
+		later := slices.IndexFunc(t.past.segments, func(s segmentStart) bool { return s.number > number })
 		if later < 0 {
 			return give(to)
 		}
@@ -70,7 +70,7 @@ func (t *Tail) Read(to raft.Index, visit func(raft.Entry) error) error {
 	}
 }
 
-// firstSegment returns the number of the last segment that begins no later than the Tail.
+// firstSegment returns the number of the last segment that begins at or before the Tail's starting index.
 func (t *Tail) firstSegment() uint64 {
 	first := t.past.segments[0]
 	for _, s := range t.past.segments {
@@ -83,7 +83,7 @@ func (t *Tail) firstSegment() uint64 {
 
 // open starts over at a segment, and drops any uncommitted entries.
 func (t *Tail) open(number uint64) error {
-	r := &replay{d: t.past.dir, follows: true}
+	r := &replay{d: t.past.dir, tailing: true}
 	if err := r.readHead(number); err != nil {
 		return err
 	}

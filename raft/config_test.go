@@ -87,7 +87,7 @@ func TestRemovalsAreUnlimited(t *testing.T) {
 			}
 			c = next
 		}
-		if _, known := slices.BinarySearch(c.Removed, id); !known || len(c.Removed) != removedMax || differ(was.Removed, c.Removed) != 2 {
+		if _, known := slices.BinarySearch(c.Removed, id); !known || len(c.Removed) != removedMax || countDifferences(was.Removed, c.Removed) != 2 {
 			t.Errorf("removal of %d: known %v, %d ids", id, known, len(c.Removed))
 		}
 	}

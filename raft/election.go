@@ -63,7 +63,7 @@ func (r *Raft) acceptLeader(m *Message) bool {
 // ignoresCandidates reports whether this member believes that a leader is alive, or has
 // promised not to help elect another (§4.2.3, scenario 7).
 func (r *Raft) ignoresCandidates() bool {
-	return r.state == Leader || r.promising() || (r.leader != 0 && r.elapsed < r.ElectionTicks())
+	return r.state == Leader || r.hasActivePromise() || (r.leader != 0 && r.elapsed < r.ElectionTicks())
 }
 
 // mayCampaign reports whether this member may start an election. It must be a voter, must
@@ -79,7 +79,7 @@ func (r *Raft) mayCampaign() bool {
 // tickElection advances the election timer of a non-leader.
 func (r *Raft) tickElection() {
 	r.elapsed++
-	if r.elapsed < r.timeout+r.deferTicks() || r.promising() {
+	if r.elapsed < r.timeout+r.deferTicks() || r.hasActivePromise() {
 		return
 	}
 	if r.mayCampaign() {
@@ -100,7 +100,7 @@ func (r *Raft) tickElection() {
 func (r *Raft) LostPeer(id ID) {
 	if r.state == Leader {
 		if p := r.progressOf(id); p != nil && id != r.id {
-			r.lostFollower(p)
+			r.handleLostFollower(p)
 		}
 		return
 	}
@@ -112,7 +112,7 @@ func (r *Raft) LostPeer(id ID) {
 	r.timeout = 1 + r.rand.below(max(r.cfg.ElectionTicks/4, 2))
 }
 
-func (r *Raft) lostFollower(p *progress) {
+func (r *Raft) handleLostFollower(p *progress) {
 	r.noteLoss(p)
 	switch p.state {
 	case replicating:
@@ -225,7 +225,7 @@ func (r *Raft) handleVote(m *Message) {
 	voteFree := r.vote == m.From || (r.vote == 0 && r.leader == 0)
 	eligible := upToDate && m.Term == r.term && voteFree
 	grant := eligible && !r.Untrusted() &&
-		(m.Transfer || !r.promising()) // a lease granted to the old leader still applies in a higher term
+		(m.Transfer || !r.hasActivePromise()) // a lease granted to the old leader still applies in a higher term
 	if grant {
 		if r.vote == 0 {
 			r.setTerm(r.term, m.From)
@@ -253,8 +253,8 @@ func (r *Raft) handleVoteReply(m *Message) {
 	r.countVotes()
 }
 
-// voteStored counts a candidate's own vote once it is durable.
-func (r *Raft) voteStored() {
+// countOwnVoteIfDurable counts a candidate's own vote once it is durable.
+func (r *Raft) countOwnVoteIfDurable() {
 	if r.state == Candidate && r.stored >= r.termLSN && r.config().isVoter(r.id) {
 		r.recordVote(r.id, true)
 		r.countVotes()
@@ -287,14 +287,14 @@ func (r *Raft) tickLeader() {
 	if !r.checkQuorum() {
 		return
 	}
-	r.refetchAlone()
+	r.cancelRefetchIfAlone()
 	if r.transferee != 0 {
 		if r.transferTicks++; r.transferTicks >= r.responseTicks() {
 			r.note("leadership transfer to %v timed out", r.transferee)
 			r.transferee, r.changed = 0, true
 		}
 	}
-	r.newsDue = true
+	r.commitDue = true
 	r.sinceHeartbeat++
 	if r.sinceHeartbeat >= r.cfg.HeartbeatTicks {
 		r.sinceHeartbeat, r.heartbeatDue = 0, true
@@ -349,7 +349,7 @@ func (r *Raft) Transfer(to ID) error {
 		if r.transferee != 0 {
 			return nil
 		}
-		p = r.bestPrepared()
+		p = r.mostUpToDateVoter()
 	}
 	if p == nil || p.id == r.id || !p.voter || !r.alive(p) {
 		return ErrBadTarget
@@ -364,8 +364,8 @@ func (r *Raft) Transfer(to ID) error {
 	return nil
 }
 
-// bestPrepared returns the most up-to-date live voter other than the leader, or nil.
-func (r *Raft) bestPrepared() (best *progress) {
+// mostUpToDateVoter returns the most up-to-date live voter other than the leader, or nil.
+func (r *Raft) mostUpToDateVoter() (best *progress) {
 	for _, id := range r.config().voters {
 		if p := r.progressOf(id); id != r.id && r.alive(p) && (best == nil || p.match > best.match) {
 			best = p

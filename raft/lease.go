@@ -6,11 +6,11 @@ package raft
 // for Config.LeaseMs from the time it sent the heartbeat (scenario 72). Config documents
 // the assumptions about clocks.
 //
-// A follower keeps its promise even if its connection to the leader breaks (scenario 83) or
-// it sees a higher term, and after a restart it assumes that it made one. Only a leadership
-// transfer overrides a promise. The lease is therefore void during a transfer, and for the
-// rest of the term once MsgTimeoutNow has been sent, since that may arrive at any time. A
-// new leader has no lease (scenario 33) until it has committed an entry of its term.
+// A follower keeps its promise even if its connection to the leader breaks (scenario 83) or it sees a
+// higher term, and after a restart it assumes that it made a promise. Only a leadership transfer
+// overrides a promise. The lease is therefore void during a transfer, and for the rest of the term once
+// MsgTimeoutNow has been sent, since that message may arrive at any time. A new leader has no lease
+// (scenario 33) until it has committed an entry of its term.
 //
 // None of this depends on the election timeout: until its promise expires, a member neither
 // campaigns nor grants a vote or pre-vote. A new leader needs a quorum, which includes a member
@@ -22,9 +22,9 @@ package raft
 // clock; ticks are independent of it.
 func (r *Raft) SetTime(ms uint64) { r.time = max(r.time, ms) }
 
-// promising reports whether this member has promised the leader not to help elect another
+// hasActivePromise reports whether this member has promised the leader not to help elect another
 // one, and that promise has not yet expired.
-func (r *Raft) promising() bool { return r.time < r.promisedUntil }
+func (r *Raft) hasActivePromise() bool { return r.time < r.promisedUntil }
 
 // promise grants the leader a lease in response to a heartbeat with the given timestamp. It
 // returns the timestamp to echo in the reply, or 0 if no lease was granted.
@@ -36,8 +36,8 @@ func (r *Raft) promise(sent uint64) uint64 {
 	return sent
 }
 
-// promised records the lease that a follower granted by echoing a heartbeat's timestamp.
-func (r *Raft) promised(p *progress, sent uint64) {
+// recordPromise records the lease that a follower granted by echoing a heartbeat's timestamp.
+func (r *Raft) recordPromise(p *progress, sent uint64) {
 	if sent > r.time {
 		r.alarm(AlarmMessage, p.id, "echoed a lease timestamp from the future: %d ms, now %d ms", sent, r.time)
 		return
@@ -48,8 +48,8 @@ func (r *Raft) promised(p *progress, sent uint64) {
 	}
 }
 
-// leased reports whether this leader holds a lease, so that no other member can be leader.
-func (r *Raft) leased() bool {
+// holdsLease reports whether this leader holds a lease, so that no other member can be leader.
+func (r *Raft) holdsLease() bool {
 	transferring := r.transferee != 0 || r.timeoutNowSent
 	if r.state != Leader || r.cfg.LeaseMs == 0 || r.commit < r.termStart || transferring {
 		return false

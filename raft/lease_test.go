@@ -124,7 +124,7 @@ func (w *world) advanceMember(a *simMember) {
 		if w.rng.IntN(4) == 0 {
 			w.propose(a)
 		}
-		if a.r.leased() {
+		if a.r.holdsLease() {
 			w.eventCounts["lease"]++
 			if l := w.leader(); l != a {
 				w.fail("%d has a lease in term %d, %d leads term %d", a.id, a.r.Term(), l.id, l.r.Term())

@@ -322,10 +322,10 @@ func (r *Raft) ProposeConfig(change ConfigChange) (Index, Term, error) {
 		return 0, 0, err
 	}
 	after := newConfigAt(0, next)
-	if err := r.ready(&after, change.Promote); err != nil {
+	if err := r.checkReady(&after, change.Promote); err != nil {
 		return 0, 0, err
 	}
-	if differ(now.voters, after.voters) > 1 {
+	if countDifferences(now.voters, after.voters) > 1 {
 		next.Outgoing = now.voters
 	}
 	r.appendOwn(EntryConfig, AppendConfiguration(nil, next), 1)
@@ -394,8 +394,8 @@ func (c *Configuration) apply(change ConfigChange) (Configuration, error) {
 	return next, next.validate()
 }
 
-// differ returns the number of IDs that are in exactly one of a and b.
-func differ(a, b []ID) (n int) {
+// countDifferences returns the number of IDs that are in exactly one of a and b.
+func countDifferences(a, b []ID) (n int) {
 	for _, id := range slices.Concat(a, b) {
 		if !slices.Contains(a, id) || !slices.Contains(b, id) {
 			n++
@@ -404,8 +404,8 @@ func differ(a, b []ID) (n int) {
 	return n
 }
 
-// ready returns ErrNotReady if the change could make the cluster unavailable.
-func (r *Raft) ready(next *configAt, promote []ID) error {
+// checkReady returns ErrNotReady if the change could make the cluster unavailable.
+func (r *Raft) checkReady(next *configAt, promote []ID) error {
 	for _, id := range promote {
 		p := r.progressOf(id)
 		if p == nil || p.state != replicating || !r.alive(p) || r.log.bytesAfter(p.match, r.cfg.InflightBytesMax) > r.cfg.InflightBytesMax {
@@ -438,9 +438,9 @@ func (r *Raft) configBefore(i Index) *configAt {
 	return &r.configs[k]
 }
 
-// removed reports whether the removal of id is committed. Until then the member may still
+// isRemoved reports whether the removal of id is committed. Until then the member may still
 // be needed, and may even be the leader.
-func (r *Raft) removed(id ID) bool { return r.configBefore(r.commit).config.WasRemoved(id) }
+func (r *Raft) isRemoved(id ID) bool { return r.configBefore(r.commit).config.WasRemoved(id) }
 
 // pushConfig activates the configuration in a newly appended entry.
 func (r *Raft) pushConfig(e *Entry) {
@@ -496,8 +496,8 @@ func (r *Raft) progressOf(id ID) *progress {
 	return nil
 }
 
-// configCommitted takes the next step of a membership change once its entry is committed.
-func (r *Raft) configCommitted() {
+// advanceConfigChange takes the next step of a membership change once its entry is committed.
+func (r *Raft) advanceConfigChange() {
 	c := r.config()
 	if r.state != Leader || c.index > r.commit {
 		return
@@ -521,7 +521,7 @@ func (r *Raft) stepDown() {
 	// Send the new commit index first, so that the others learn that the change is
 	// complete.
 	r.replicate()
-	if p := r.bestPrepared(); p != nil && p.match == r.log.last() {
+	if p := r.mostUpToDateVoter(); p != nil && p.match == r.log.last() {
 		r.send(Message{Kind: MsgTimeoutNow, To: p.id, Term: r.term})
 	}
 	r.note("leader %v of term %d is no longer a voter; stepping down", r.id, r.term)

@@ -45,20 +45,20 @@ type progress struct {
 	// retry would otherwise send as much as possible.
 	window uint64
 
-	commitSent Index // highest commit index sent
-	awaited    Index // highest commit index that must be sent immediately
-	eager      bool  // send every commit index immediately
-	roundSent  uint64
-	roundAcked uint64
-	heardAt    uint64 // tick of the last response
-	stall      stall
+	commitSent   Index // highest commit index sent
+	urgentCommit Index // highest commit index that must be sent immediately
+	eager        bool  // send every commit index immediately
+	roundSent    uint64
+	roundAcked   uint64
+	heardAt      uint64 // tick of the last response
+	stall        stall
 
 	leasedUntil uint64 // when the lease granted by this member expires, in ms (lease.go)
 
-	// wants is the lowest snapshot index that would satisfy the member's Refetch request,
+	// refetchIndex is the lowest snapshot index that would satisfy the member's Refetch request,
 	// or 0 if there is no request. The snapshot is sent concurrently with appends.
-	wants    Index
-	transfer transfer
+	refetchIndex Index
+	transfer     transfer
 	// backlogEnd is where the log ended when the latest transfer began. However fast the member
 	// is, it needs the entries between the snapshot and that index; see LimitHold.
 	backlogEnd Index
@@ -74,24 +74,24 @@ type transfer struct {
 	meta  SnapshotMeta
 	acked uint64 // bytes acknowledged
 	sent  uint64 // bytes sent
-	// rewound means that the follower may have started over, so it may request an offset
-	// below acked.
+	// rewound means that the follower may have started over, so it may request an offset that it has
+	// already acknowledged.
 	rewound bool
-	// asked means that the final chunk has been sent. That chunk has no data if the file is
+	// finalSent means that the final chunk has been sent. That chunk has no data if the file is
 	// empty, or if the follower already has the whole file and is installing it.
-	asked bool
-	// silentTicks counts the ticks since the transfer last advanced, or the follower was absent.
+	finalSent bool
+	// silentTicks counts the ticks since the transfer last advanced, or since the follower was last found absent.
 	silentTicks int
-	// checked is the offset of the empty chunk that checkTransfer sent to detect lost
+	// checkOffset is the offset of the empty chunk that checkTransfer sent to detect lost
 	// chunks. It is reset to 0 when the transfer advances.
-	checked uint64
+	checkOffset uint64
 }
 
 // streaming reports whether appends can be pipelined, given the log's base.
 func (p *progress) streaming(base Index) bool { return p.state == replicating && p.next-1 >= base }
 
 func (p *progress) transferring() bool {
-	return p.state == snapshotting || (p.wants != 0 && p.transfer.meta.Index >= p.wants)
+	return p.state == snapshotting || (p.refetchIndex != 0 && p.transfer.meta.Index >= p.refetchIndex)
 }
 
 func (p *progress) becomeProbe(next Index) {

@@ -26,8 +26,8 @@ func (r *Raft) ReadByLease() ReadID { return r.read(true) }
 func (r *Raft) read(lease bool) ReadID {
 	r.lastRead++
 	id := r.lastRead
-	if lease && r.leased() {
-		r.answers = append(r.answers, ReadState{id, r.commit})
+	if lease && r.holdsLease() {
+		r.readStates = append(r.readStates, ReadState{id, r.commit})
 		return id
 	}
 	if len(r.reads) >= readsMax || r.leader == 0 {
@@ -70,7 +70,7 @@ func (r *Raft) confirmReads() {
 	for n < len(r.reads) && r.reads[n].round != 0 && r.reads[n].round <= q {
 		p := &r.reads[n]
 		if p.from == 0 {
-			r.answers = append(r.answers, ReadState{p.id, p.index})
+			r.readStates = append(r.readStates, ReadState{p.id, p.index})
 		} else {
 			r.answerRead(Message{To: p.from, Round: uint64(p.id), LogIndex: p.index})
 		}
@@ -84,7 +84,7 @@ func (r *Raft) answerRead(m Message) {
 	m.Kind, m.Term = MsgReadReply, r.term
 	r.send(m)
 	if p := r.progressOf(m.To); p != nil {
-		p.awaited, r.dirty = max(p.awaited, m.LogIndex), true
+		p.urgentCommit, r.dirty = max(p.urgentCommit, m.LogIndex), true
 		// Announce the commit index with an append if possible. A heartbeat can commit only
 		// entries that the member has already acknowledged, and waiting for that would cost
 		// another round trip.
@@ -98,15 +98,15 @@ func (r *Raft) answerRead(m Message) {
 // request allows a lease only if all of those reads do.
 func (r *Raft) askLeader() {
 	n := len(r.reads)
-	if r.leader == 0 || n == 0 || r.reads[n-1].id <= r.asked {
+	if r.leader == 0 || n == 0 || r.reads[n-1].id <= r.lastForwarded {
 		return
 	}
 	lease := true
-	for k := n; k > 0 && r.reads[k-1].id > r.asked; k-- {
+	for k := n; k > 0 && r.reads[k-1].id > r.lastForwarded; k-- {
 		lease = lease && r.reads[k-1].lease
 	}
-	r.asked = r.reads[n-1].id
-	r.send(Message{Kind: MsgRead, To: r.leader, Term: r.term, Round: uint64(r.asked), Lease: lease})
+	r.lastForwarded = r.reads[n-1].id
+	r.send(Message{Kind: MsgRead, To: r.leader, Term: r.term, Round: uint64(r.lastForwarded), Lease: lease})
 }
 
 func (r *Raft) handleRead(m *Message) {
@@ -114,11 +114,11 @@ func (r *Raft) handleRead(m *Message) {
 		r.send(Message{Kind: MsgReadReply, To: m.From, Term: r.term, Round: m.Round, Reject: true})
 		return
 	}
-	if m.Lease && r.leased() {
+	if m.Lease && r.holdsLease() {
 		r.answerRead(Message{To: m.From, Round: m.Round, LogIndex: r.commit, Lease: true})
 		return
 	}
-	if r.confirmedBy(m.From) {
+	if r.formsQuorumWith(m.From) {
 		r.answerRead(Message{To: m.From, Round: m.Round, LogIndex: r.commit})
 		return
 	}
@@ -126,18 +126,18 @@ func (r *Raft) handleRead(m *Message) {
 	r.dirty = true
 }
 
-// confirmedBy reports whether a member's read request makes a heartbeat round unnecessary.
+// formsQuorumWith reports whether a member's read request makes a heartbeat round unnecessary.
 // The request was sent in this term after the read began, so it proves what a heartbeat
 // reply would: the member had not yet voted in a later term. With three voters, the member
 // and the leader form a majority.
-func (r *Raft) confirmedBy(asker ID) bool {
+func (r *Raft) formsQuorumWith(asker ID) bool {
 	return r.commit >= r.termStart && r.config().config.Majority(func(id ID) bool { return id == r.id || id == asker })
 }
 
 // handleReadReply completes all reads up to the ID in the reply, since they began before
 // the request was sent. A lease-based reply completes only the reads that allow leases.
 func (r *Raft) handleReadReply(m *Message) {
-	if r.state != Follower || m.From != r.leader || ReadID(m.Round) > r.asked {
+	if r.state != Follower || m.From != r.leader || ReadID(m.Round) > r.lastForwarded {
 		return
 	}
 	open := r.reads[:0]
@@ -148,7 +148,7 @@ func (r *Raft) handleReadReply(m *Message) {
 		case m.Reject, r.Contradicted():
 			r.lostReads = append(r.lostReads, p.id)
 		default:
-			r.answers = append(r.answers, ReadState{p.id, m.LogIndex})
+			r.readStates = append(r.readStates, ReadState{p.id, m.LogIndex})
 		}
 	}
 	r.reads = open
@@ -168,7 +168,7 @@ func (r *Raft) tickReads() {
 // loseReads fails all pending reads after a change of leader.
 func (r *Raft) loseReads() {
 	r.giveUpReads(len(r.reads))
-	r.asked = r.lastRead
+	r.lastForwarded = r.lastRead
 }
 
 // giveUpReads fails the oldest n reads. Followers are not notified; they time out by

@@ -35,16 +35,16 @@ func (r *Raft) SnapshotWanted() Index {
 		return 0
 	}
 	for _, p := range r.progress {
-		if p.wants > r.snapshot.Index && r.alive(p) {
-			i = max(i, p.wants)
+		if p.refetchIndex > r.snapshot.Index && r.alive(p) {
+			i = max(i, p.refetchIndex)
 		}
 	}
 	return i
 }
 
-// refetches reports whether a pending Refetch needs the given snapshot, even though its
+// refetchNeeds reports whether a pending Refetch needs the given snapshot, even though its
 // entries are already committed.
-func (r *Raft) refetches(meta *SnapshotMeta) bool {
+func (r *Raft) refetchNeeds(meta *SnapshotMeta) bool {
 	if r.refetch == 0 || meta.Index < r.refetch {
 		return false
 	}
@@ -52,8 +52,8 @@ func (r *Raft) refetches(meta *SnapshotMeta) bool {
 	return ok && t == meta.Term
 }
 
-// refetched ends a Refetch if the installed snapshot is recent enough.
-func (r *Raft) refetched(meta *SnapshotMeta) {
+// finishRefetch ends a Refetch if the installed snapshot is recent enough.
+func (r *Raft) finishRefetch(meta *SnapshotMeta) {
 	if r.refetch == 0 || meta.Index < r.refetch {
 		return
 	}
@@ -62,32 +62,32 @@ func (r *Raft) refetched(meta *SnapshotMeta) {
 	r.note("replaced the state with snapshot %d/%d", meta.Index, meta.Term)
 }
 
-// refetchAlone cancels a Refetch when the leader has become the only voter, since no other
+// cancelRefetchIfAlone cancels a Refetch when the leader has become the only voter, since no other
 // voter can supply a snapshot.
-func (r *Raft) refetchAlone() {
+func (r *Raft) cancelRefetchIfAlone() {
 	if r.refetch != 0 && r.config().config.OnlyVoter(r.id) && r.commit == r.log.last() {
 		r.refetch = 0
 		r.note("keeping the local state: there is no other voter to fetch it from")
 	}
 }
 
-// wanted records the Refetch request in a follower's heartbeat reply.
-func (r *Raft) wanted(p *progress, i Index) {
+// recordRefetchRequest records the Refetch request in a follower's heartbeat reply.
+func (r *Raft) recordRefetchRequest(p *progress, i Index) {
 	if i > r.log.last() {
 		r.alarm(AlarmMessage, p.id, "requested a snapshot at index %d, but the log ends at %d", i, r.log.last())
 		return
 	}
-	if (i == 0) != (p.wants == 0) && p.state != snapshotting {
+	if (i == 0) != (p.refetchIndex == 0) && p.state != snapshotting {
 		p.transfer = transfer{} // discard any transfer left over from an earlier request
 	}
-	p.wants = i
+	p.refetchIndex = i
 }
 
 // beginRefetch starts the transfer that a follower requested, once a recent enough snapshot
 // exists.
 func (r *Raft) beginRefetch(p *progress) {
-	awaitsTransfer := p.wants != 0 && p.state != snapshotting && p.transfer.meta.Index < p.wants
-	if awaitsTransfer && r.snapshot.Index >= p.wants && r.alive(p) {
+	awaitsTransfer := p.refetchIndex != 0 && p.state != snapshotting && p.transfer.meta.Index < p.refetchIndex
+	if awaitsTransfer && r.snapshot.Index >= p.refetchIndex && r.alive(p) {
 		p.transfer = transfer{meta: r.snapshot}
 	}
 }

@@ -1,9 +1,9 @@
 package raft
 
-// A follower may answer every heartbeat and still receive no entries, for example on a path that
-// drops large packets. Only the caller can tell such a connection from a slow one, since one entry
-// may take minutes to arrive. It replaces the connection and calls LostPeer. If the new connection
-// is lost too before it has delivered what was outstanding, the follower has stalled, and does not
+// A follower may answer every heartbeat and still receive no entries, for example on a path that drops
+// large packets. Only the caller can tell such a connection from a slow one, since one entry may take
+// minutes to arrive. The caller replaces the connection and calls LostPeer. If the new connection is
+// also lost before it has delivered the outstanding entries, the follower has stalled, and does not
 // count towards the leader's quorum until it makes progress (scenario 85).
 
 const (
@@ -18,8 +18,8 @@ const (
 type stall struct {
 	end     Index  // the leader's last index at the first such loss
 	lostAt  uint64 // the tick of that loss
-	overdue bool   // the follower was responding then, but had accepted no entry for an election timeout
-	active  bool   // another connection was lost since, and the follower has made no progress
+	overdue bool   // at that loss, the follower was responding, but had accepted no entry for an election timeout
+	active  bool   // another connection has been lost since then, and the follower has made no progress
 }
 
 // noteLoss records a lost connection to a follower. Losses within one election timeout count as
@@ -31,8 +31,8 @@ func (r *Raft) noteLoss(p *progress) {
 	} else if r.now-s.lostAt >= uint64(r.ElectionTicks()) {
 		s.active = true
 	}
-	// The followers have lost these connections too, and may elect another leader before this one has
-	// tried new ones.
+	// The followers have lost these connections too, and may elect another leader before this leader has
+	// tried new connections.
 	if !r.hasQuorum(func(p *progress) bool { return !p.stall.overdue || p.match >= p.stall.end }) {
 		r.noteStalled()
 	}
@@ -70,8 +70,8 @@ func (r *Raft) checkQuorum() bool {
 // although its heartbeats did. It is then a poor target for Transfer.
 func (r *Raft) Stalled() bool { return r.now < r.deferUntil }
 
-// deferTicks returns how much later than usual this member campaigns. The wait is in vain if only
-// this member can be elected, so it is no longer than the others need.
+// deferTicks returns how much later than usual this member campaigns. The delay is wasted if only this
+// member can be elected, so it is no longer than the other members need to hold an election.
 func (r *Raft) deferTicks() int {
 	switch {
 	case !r.Stalled():

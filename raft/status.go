@@ -52,13 +52,14 @@ func (r *Raft) Leader() ID { return r.leader }
 // Commit returns the highest index known to be committed.
 func (r *Raft) Commit() Index { return r.commit }
 
-// Behind returns the log entries after index i, committed or not. The caller must not
+// EntriesAfter returns the log entries after index i, committed or not. The caller must not
 // modify them.
-func (r *Raft) Behind(i Index) []Entry { return r.log.after(i) }
+func (r *Raft) EntriesAfter(i Index) []Entry { return r.log.after(i) }
 
-// Contradicted reports whether a leader's log conflicts with this member's committed entries.
-// That leader's read indexes say nothing about this member's state, so reads are lost. It ends when
-// the commit index advances, which takes a log that matches, or a snapshot that replaces it.
+// Contradicted reports whether a leader's log conflicts with this member's committed entries. That
+// leader's read indexes say nothing about this member's state, so reads are lost. The condition ends
+// when the commit index advances, which requires a leader whose log matches, or a snapshot that
+// replaces this member's log.
 func (r *Raft) Contradicted() bool { return r.contradicted != 0 && r.contradicted == r.commit }
 
 // Untrusted reports whether this member abstains from elections; see Initial.Untrusted.
