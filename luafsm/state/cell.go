@@ -14,8 +14,8 @@ type item struct {
 
 // A cell is an item as a tree node stores it.
 type cell struct {
-	// n is key.n. If text is not nil, the key is known to be a string, so the bits that
-	// would say so hold its textLen instead.
+	// n is key.n. If text is not nil, the key is known to be a string, so the bits that would mark it as
+	// one hold its textLen instead.
 	n    uint64
 	text unsafe.Pointer // see splitText
 	val  word
@@ -40,7 +40,7 @@ func (c *cell) key() key {
 }
 
 // isShortText reports whether the key is a string of the given length, which must be less than
-// longText. It misses the empty string.
+// longText. It reports false for the empty string.
 func (c *cell) isShortText(length int) bool {
 	return c.text != nil && c.n>>keyPrefixBits == uint64(length)
 }

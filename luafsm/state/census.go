@@ -19,9 +19,9 @@ const (
 )
 
 const (
-	// denseBytes is the use per page at which a span is left alone. Copies fill the gaps of other spans,
-	// so emptying fuller ones would free next to nothing. With a lower value, a node that is low on
-	// memory would gain nothing from deleting a scattered quarter of its data.
+	// denseBytes is the number of used bytes per page at which a span is left alone. Copies fill the gaps
+	// of other spans, so emptying fuller spans would free next to nothing. With a lower value, a node that
+	// is low on memory would gain nothing from deleting a scattered quarter of its data.
 	denseBytes = pageBytes * 7 / 8
 	// regionPages is the number of pages that a census allocates counters for at once. The counters
 	// take 1/4096 of the memory that they describe.
@@ -29,7 +29,7 @@ const (
 )
 
 // A census records how much of each span the state uses. An object counts once for each reference to
-// it, so one that is widely shared makes its span dense.
+// it, so an object that is widely shared makes its span dense.
 type census struct {
 	classes [smallBytesMax/sizeStep + 1]sizeClass // by size, in steps
 	regions map[uintptr]*region
@@ -57,7 +57,7 @@ func newCensus() *census {
 
 // classOf asks the allocator for the class of a size that is a multiple of sizeStep.
 func classOf(size int) sizeClass {
-	const evenBytesMax = 32 // up to here each step is a class, and a slice might be put on the stack
+	const evenBytesMax = 32 // up to this size each step is a class, and a slice might be put on the stack
 	if size > evenBytesMax {
 		size = cap(slices.Grow([]byte(nil), size))
 	}
@@ -72,7 +72,8 @@ func classOf(size int) sizeClass {
 func (c *census) span(p unsafe.Pointer, n int) (first uintptr, class sizeClass) {
 	class = c.classes[(n+sizeStep-1)/sizeStep]
 	page := uintptr(p) / pageBytes
-	// A span's objects follow each other from its start, so only that page is a whole number of objects away.
+	// A span's objects follow each other from its start, so only the span's first page is a whole number of
+	// objects away from p.
 	for back := uintptr(1); back < uintptr(class.pages); back++ {
 		if offset := uintptr(p) - (page-back)*pageBytes; offset%uintptr(class.bytes) <= typeBytes {
 			return page - back, class

@@ -137,7 +137,7 @@ func TestTableThatIsFoundTwice(t *testing.T) {
 		for c.Step(1) == Compacting {
 			current := collectTables(g.Root())
 			for _, u := range c.todo {
-				if u.t.attached() && u.t != g.Root() && !current[u.t] {
+				if u.t.isAttached() && u.t != g.Root() && !current[u.t] {
 					t.Fatalf("after %d steps: the old address of a table still counts as part of the state", steps)
 				}
 			}

@@ -113,7 +113,7 @@ func TestDifferingSeesAFork(t *testing.T) {
 // Of many equal records, only enough are visited for the caller to stop the comparison.
 func TestDifferingPassesOverEqualRecords(t *testing.T) {
 	loose, list := newObjectStore()
-	addRecords(loose, list, passedOverMax+1, 0)
+	addRecords(loose, list, skippedInARowMax+1, 0)
 	dense := restoredPacked(t, loose)
 	for name, pair := range map[string][2]*Store{
 		"a clone":          {loose, cloneOf(loose)},

@@ -35,7 +35,7 @@ func (a key) less(b key) bool {
 	return a.s < b.s
 }
 
-// follows reports whether a may come after last among the keys that follow a sequence of n values.
+// follows reports whether the key a may come after the key last, among the keys outside a sequence of n values.
 func (a key) follows(last key, n int) bool {
 	i := a.index()
 	return last.less(a) && (i == 0 || i > n+1)

@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	// lookaheadMin is the number of entries from which a pass over a table's values uses a lookahead.
+	// lookaheadMin is the number of entries at or above which a pass over a table's values uses a lookahead.
 	lookaheadMin = 1 << 10
 	// lookaheadDepth is the number of levels that a lookahead loads: a record, and the tables in its fields.
 	lookaheadDepth = 2
@@ -19,7 +19,7 @@ const (
 // cache misses: the table, its content, and each string's header and bytes. A lookahead follows one
 // pointer of many rows at a time, so that their misses overlap.
 type lookahead struct {
-	rows     *RowEncoder // if not nil, the fields that it omits are not loaded
+	rows     *RowEncoder // if not nil, the fields that this encoder omits are not loaded
 	tables   []*Table
 	contents []*content
 	words    []word

@@ -74,8 +74,9 @@ func (c *content) fill(vals []word) {
 	copy(c.vals(), vals)
 }
 
-// replace makes next t's content in place of c, which no version may see. Readers pass through
-// t's content on the way to their own, so next inherits that link before they can find it.
+// replace makes next t's content in place of c, which no version may see. Readers follow the prev link
+// from t's content to the older content that they see, so next inherits that link before readers can
+// find next.
 func (t *Table) replace(c, next *content) *content {
 	if prev := c.prev.Load(); prev != nil {
 		next.prev.Store(prev)
@@ -91,8 +92,8 @@ func (t *Table) resize(c *content, n int) *content {
 	return t.replace(c, next)
 }
 
-// insertValue inserts w at position j of t's writable content c. If that is full, its room
-// doubles or, if exact is set, grows as little as possible.
+// insertValue inserts w at position j of t's writable content c. If c is full, its room doubles or, if
+// exact is set, grows as little as possible.
 func (t *Table) insertValue(c *content, j int, w word, exact bool) {
 	n := int(c.used)
 	switch {
@@ -110,8 +111,8 @@ func (t *Table) insertValue(c *content, j int, w word, exact bool) {
 	vals[j] = w
 }
 
-// removeValue removes position j of t's writable content c, and shrinks that once well over
-// half of its room is unused. A small record's size allows for less unused room.
+// removeValue removes position j of t's writable content c, and shrinks c once well over half of its
+// room is unused. A small record is shrunk sooner, because its counted size covers less unused room.
 func (t *Table) removeValue(c *content, j int) {
 	vals := c.vals()
 	n := len(vals) - 1

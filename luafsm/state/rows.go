@@ -16,9 +16,9 @@ type RowEncoder struct {
 	omitted map[string]bool
 	longest int // the length of the longest omitted name
 
-	layout    *layout // of the last compact row, which most others share
-	positions []uint8 // of the fields of layout that are not omitted
-	items     []item  // the result of kept
+	layout    *layout // the layout of the last compact row, which most other rows share
+	positions []uint8 // the positions of the fields in layout that are not omitted
+	items     []item  // the result of keptItems
 }
 
 // NewRowEncoder returns an encoder for rows that view can read. It leaves out the named fields of each record,
@@ -41,7 +41,7 @@ func (r *RowEncoder) Keep(name string) {
 }
 
 // Append is like AppendValue with a limit in bytes. It also reports whether it has left out all fields of a record,
-// which then is an empty map.
+// which is then encoded as an empty map.
 func (r *RowEncoder) Append(dst []byte, row lua.LValue, bytesMax int) (out []byte, emptied bool, err error) {
 	e := &r.encoder
 	t, isTable := TableOf(row)
@@ -55,7 +55,7 @@ func (r *RowEncoder) Append(dst []byte, row lua.LValue, bytesMax int) (out []byt
 	e.sized = false
 	e.path = e.path[:0]
 	if c := t.readAll(e.view); r.mayOmit(c) {
-		items := r.kept(c)
+		items := r.keptItems(c)
 		emptied = len(items) == 0
 		out, err = e.fields(dst, t, items)
 	} else {
@@ -90,8 +90,8 @@ func (r *RowEncoder) omits(k key) bool {
 	return k.isString() && len(k.s) <= r.longest && r.omitted[k.s]
 }
 
-// kept returns the entries of a record that are not omitted. They are valid until the next call.
-func (r *RowEncoder) kept(c *content) []item {
+// keptItems returns the entries of a record that are not omitted. They are valid until the next call.
+func (r *RowEncoder) keptItems(c *content) []item {
 	r.items = r.items[:0]
 	switch {
 	case c.packed:
@@ -131,8 +131,8 @@ func (r *RowEncoder) keptPositions(l *layout) []uint8 {
 	return r.positions
 }
 
-// Ahead returns an iterator over the entries that next yields from t. If t is large, it takes them in groups,
-// and loads what Append will read of them into the CPU cache.
+// Ahead returns an iterator over the entries that next yields from t. If t is large, the iterator fetches the
+// entries in groups, and loads the parts that Append will read into the CPU cache.
 func (r *RowEncoder) Ahead(t *Table, next func() (key, value lua.LValue, ok bool)) func() (key, value lua.LValue, ok bool) {
 	if t.Count(r.encoder.view) < lookaheadMin {
 		return next

@@ -2,18 +2,19 @@ package state
 
 import "slices"
 
-// A leaf's array fits its data, so scattered writes replace arrays all the time. As garbage, those would leave gaps between
-// the other leaves, which only arrays of the same size can fill. A large call would then lack that memory.
+// A leaf's array fits its data, so scattered writes replace arrays all the time. If the old arrays became garbage,
+// they would leave gaps between the other leaves, which only arrays of the same size can fill. A large call would
+// then lack that memory.
 
 const (
-	// spareStep is the least difference between two of the allocator's sizes, from 32 bytes on.
+	// spareStep is the least difference between two of the allocator's size classes, from 32 bytes on.
 	spareStep = 16
 	// These limit the spare arrays of a store to about 200 KiB.
 	spareBytesMax = leafBytesMax * 3 / 2
 	sparesPerSize = 16
 )
 
-// arraySteps has the allocator's size for an array of each length, both in steps.
+// arraySteps maps an array's length to the size that the allocator gives it. Both are in units of spareStep.
 var arraySteps = func() (steps [spareBytesMax/spareStep + 1]int) {
 	for i := range steps {
 		steps[i] = min(cap(slices.Grow([]byte(nil), i*spareStep)), spareBytesMax) / spareStep
@@ -63,7 +64,7 @@ func (p *spares) concat(parts ...[]byte) []byte {
 	return array
 }
 
-// refit replaces the data of a writable leaf with some parts of it.
+// refit replaces the data of a writable leaf with the given parts of that data, in an array that fits.
 func (p *spares) refit(n *setNode, parts ...[]byte) {
 	old := n.data
 	n.data = p.concat(parts...)

@@ -3,8 +3,8 @@ package state
 import "sort"
 
 // This file frees the old contents that versions no longer see. For each old content, the oldest
-// version that sees it lists its table in Version.kept. The release of any other version can't free
-// that content, so the queries that come and go during a snapshot never visit what the snapshot keeps.
+// version that sees it lists its table in Version.kept. Releasing any other version can't free that
+// content, so the queries that come and go during a snapshot never visit what the snapshot keeps.
 
 // versionFrom returns the oldest held version whose epoch is at least the given one, or nil.
 func (s *Store) versionFrom(epoch uint64) *Version {
@@ -15,20 +15,20 @@ func (s *Store) versionFrom(epoch uint64) *Version {
 	return s.versions[i]
 }
 
-// keep arranges for Sweep to free an old content of t.
-func (s *Store) keep(t *Table, old *content) {
+// keepUntilSwept arranges for Sweep to free an old content of t.
+func (s *Store) keepUntilSwept(t *Table, old *content) {
 	if v := s.versionFrom(old.epoch()); v != nil { // a fork has no versions
 		v.kept = append(v.kept, t)
-		s.added++
+		s.newlyKept++
 	}
 }
 
-// keepAll is like keep, for all the old contents that t has taken over from another table.
-func (s *Store) keepAll(t *Table) {
+// keepAllUntilSwept is like keepUntilSwept, for all the old contents that t has taken over from another table.
+func (s *Store) keepAllUntilSwept(t *Table) {
 	c := t.at(nil)
 	s.prune(c)
 	for old := c.prev.Load(); old != nil; old = old.prev.Load() {
-		s.keep(t, old)
+		s.keepUntilSwept(t, old)
 	}
 }
 
@@ -37,18 +37,18 @@ func (s *Store) keepAll(t *Table) {
 // the last call kept, so that sweeping keeps up with writes.
 const sweepStep = 32
 
-func (s *Store) tidy() {
+func (s *Store) sweepSome() {
 	if s.released.Load() || len(s.unswept) > 0 {
-		s.Sweep(sweepStep + 2*s.added)
+		s.Sweep(sweepStep + 2*s.newlyKept)
 	}
-	s.added = 0
+	s.newlyKept = 0
 }
 
 // Sweep frees the contents that were kept for versions that have since been released. It
 // visits at most max tables, and reports whether work remains. Each Begin sweeps a few
 // tables; an idle caller may call Sweep to do more.
 func (s *Store) Sweep(max int) bool {
-	s.reap()
+	s.dropReleasedVersions()
 	for ; max > 0 && len(s.unswept) > 0; max-- {
 		released := s.unswept[0]
 		t := popFirst(&released.kept)
@@ -57,14 +57,14 @@ func (s *Store) Sweep(max int) bool {
 		}
 		s.prune(t.at(nil))
 		if next := s.versionFrom(released.epoch); next != nil && t.at(next).epoch() <= released.epoch {
-			next.kept = append(next.kept, t) // it sees the same content
+			next.kept = append(next.kept, t) // the next version sees the same content
 		}
 	}
 	return len(s.unswept) > 0
 }
 
-// sweepBacklog returns the number of tables that Sweep has yet to visit. It visits those before any
-// that later releases add.
+// sweepBacklog returns the number of tables that Sweep has yet to visit. Sweep visits those tables
+// before any that later releases add.
 func (s *Store) sweepBacklog() (tables int) {
 	for _, v := range s.unswept {
 		tables += len(v.kept)

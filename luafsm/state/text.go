@@ -2,9 +2,9 @@ package state
 
 import "unsafe"
 
-// A Go string spends a whole word on its length. Keys are stored once in a tree node and once
-// more in the table that they lead to, and both places have a byte to spare. So they keep a
-// string as a pointer and a textLen.
+// A Go string spends a whole word on its length. Keys are stored once in a tree node and once more in
+// the table that they lead to, and both places have a byte to spare. So both places store a string as a
+// pointer and a textLen.
 
 // A textLen is the length of a string whose pointer refers to its bytes, or else longText.
 type textLen uint8
