@@ -30,9 +30,9 @@ func placeIn(trace string) string {
 	return at + ": "
 }
 
-// shown truncates a name or key for an error message. Scripts are not charged for building
+// truncateName truncates a name or key for an error message. Scripts are not charged for building
 // error messages, so their size must be bounded.
-func shown(s string) string {
+func truncateName(s string) string {
 	if len(s) <= nameBytesMax {
 		return s
 	}

@@ -34,6 +34,13 @@ func TestSavepoints(t *testing.T) {
 		{"failing handler", `xpcall(error, function() t.n = 3 error("x") end) return t.n`, "1"},
 		{"new row", `local row = {sub = {n = 1}} t.new = row pcall(function() row.sub.n = 2 error("x") end) return t.new`, "{sub={n=1}}"},
 		{"removed row", `local row = table.remove(t.rows) pcall(function() row.n = 9 error("x") end) return row.n`, "3"},
+		{"table taken out of a new row", `t.new = {{n = 1}, {}} local line = table.remove(t.new, 1) pcall(function() line.n = 9 error("x") end) return line.n`, "1"},
+		{"table replaced in a new row", `t.new = {a = {b = {n = 1}}} local a = t.new.a t.new.a = 0 local b = a.b a.b = nil
+			pcall(function() a.n, b.n = 9, 9 error("x") end) return a.n, b.n`, "nil 1"},
+		{"table taken out before the row is stored", `local row = {a = {n = 1}} t.n = 2 local a = row.a row.a = nil t.new = row
+			pcall(function() a.n = 9 error("x") end) return a.n`, "9"},
+		{"table stored and taken out within", `local a = {n = 1} pcall(function() t.new = {a} t.new[1] = nil a.n = 9 error("x") end)
+			pcall(function() a.n = a.n + 1 error("x") end) return a.n`, "10"},
 		{"metatable", `t.new = {} pcall(function() setmetatable(t.new, {}) error("x") end) return getmetatable(t.new)`, "nil"},
 		{"variables", `local n, l = 0, {} pcall(function() n = 1 l[1] = "kept" error("x") end) return n, l`, "1 {kept}"},
 		{"table stored within", `local _, e = pcall(function() local e = {} t.new = e e.code = "late" error(e) end) return e.code, t.new`, "late nil"},
@@ -136,6 +143,7 @@ func TestSavepointCharges(t *testing.T) {
 		{"error without a write", loop + `pcall(error) end`, 0},
 		{"restored write", loop + `pcall(function() t.n = -i error() end) end`, 1000 * 16},
 		{"new table", `local l = {} for i = 1, 1000 do l[i] = i end t.l = l for i = 1, 10 do pcall(type, 1) end`, 1000 / 4},
+		{"removal without a pcall", `local l = {{}} for i = 2, 1000 do l[i] = i end t.l = l l[1] = 1`, 0},
 		{"replaced table", `pcall(function() t.rows = {} error(table.with_index(t, "by_n"):count()) end)`, 32},
 		{"row that comes back", `local index = table.with_index(t, "by_n")
 			for _, row in index:range() do local n = row.n row.n = 0 index:count() row.n = n end`, -6},

@@ -99,7 +99,8 @@ func TestWriteLimitCoversEveryTransaction(t *testing.T) {
 // Voters of 256 MiB have the memory for the advised call_bytes, or for a full write limit, but not for both.
 func TestValuesShareTheWriteLimit(t *testing.T) {
 	effort.Long(t)
-	r := newFullRig(t, MachineVersion, 256)
+	r := newFullRig(t, 15, 256) // only an upgrade keeps a call_bytes above the maximum
+	r.mustApply(command.AppendUpgrade(nil, MachineVersion))
 	const values, writes = `for i = 1, 100 do local s = ("x"):rep(2^20) end `, `data:count(300000) `
 	r.mustExec(values + `data:count(290000)`)
 	r.mustExec(writes)

@@ -99,6 +99,62 @@ func TestRollbackRestoresRules(t *testing.T) {
 	}
 }
 
+// A deploy that only renews the rules is listed, and a rollback takes back exactly that.
+func TestRenewalIsADeploy(t *testing.T) {
+	lastDeploy := func(r *rig) command.Deployment {
+		return deployments(r.m.store.Section(sectionDeploys), nil, true)[1]
+	}
+	for _, version := range []int{int(quirkUnrecordedRenewal) - 1, MachineVersion} {
+		r := rigAt(t, laxVersion)
+		r.deployScripts(edited(tallyScript), tallyModule)
+		r.deployScripts(tallyScript)
+		r.mustApply(command.AppendUpgrade(nil, version))
+		old := lastDeploy(r)
+		r.expectPart("the dry run", r.dryReport(tallyScript, tallyModule), "tally.lua: gets the rules of this release\ntally: becomes strict")
+		r.deployScripts(tallyScript, tallyModule)
+		renewal := lastDeploy(r)
+		if version < MachineVersion {
+			r.expect("the record at machine version 15", fmt.Sprint(renewal), fmt.Sprint(old))
+			continue
+		}
+		if renewal.Index != uint64(r.m.Index()) || renewal.Previous != tallyScript.Source {
+			t.Errorf("got the record %v, want that of the renewal", renewal)
+		}
+		r.deployScripts(tallyScript, tallyModule)
+		r.expect("the record after another deploy", fmt.Sprint(lastDeploy(r)), fmt.Sprint(renewal))
+		if trial := r.m.Try(command.AppendRollback(nil, nil, []command.Script{tallyScript}), r.clock, false); !trial.Rollback {
+			t.Error("the trial is no rollback, so the linter could stop it")
+		}
+		r.rollBack(tallyScript)
+		r.expectStrictTally("after a rollback", false)
+		r.rollBack(tallyScript)
+		r.expectStrictTally("after undoing that", true)
+	}
+}
+
+// Machine version 16 changes no rule of a script, so a deploy keeps the previous source.
+func TestSameRulesAreNoRenewal(t *testing.T) {
+	r := rigAt(t, newestRules)
+	r.deployScripts(edited(tallyScript), tallyModule)
+	r.deployScripts(tallyScript)
+	r.mustApply(command.AppendUpgrade(nil, MachineVersion))
+	before := r.formatDeployHistory()
+	r.expect("the dry run", r.dryReport(tallyScript, tallyModule), "")
+	r.deployScripts(tallyScript, tallyModule)
+	r.expect("the deploys", r.formatDeployHistory(), before)
+}
+
+// The other users of a module have nothing to do with a renewal.
+func TestRenewalLeavesOtherUsersAlone(t *testing.T) {
+	r := rigAt(t, laxVersion)
+	other := command.Script{Name: "other.lua", Source: strings.Replace(tallyScript.Source, `"tally"`, `"other"`, 1)}
+	r.deployScripts(tallyScript, tallyModule, other)
+	r.mustApply(command.AppendUpgrade(nil, MachineVersion))
+	if report := r.dryReport(tallyScript, tallyModule); strings.Contains(report, "other") {
+		t.Errorf("got the report %q, want nothing about the other script", report)
+	}
+}
+
 // A deploy that does not ask to roll back keeps the current rules, as when a commit is reverted.
 func TestDeployOfThePreviousSourceRenewsRules(t *testing.T) {
 	old := []command.Script{tallyScript, tallyModule}

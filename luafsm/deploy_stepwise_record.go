@@ -113,7 +113,7 @@ func (m *Machine) boundsHaltOf(o *object) bool {
 // keptError returns what o's record keeps of the reason for a halt.
 func (m *Machine) keptError(o *object, reason string) string {
 	if _, halted := m.Migrations(); halted >= wholeErrorsMax && m.boundsHaltOf(o) {
-		reason = shown(reason)
+		reason = truncateName(reason)
 	}
 	return clipError(reason)
 }

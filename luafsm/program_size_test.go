@@ -172,8 +172,9 @@ func TestDefaultCodeBytesHasHeadroom(t *testing.T) {
 			r.mustApply(command.AppendUpgrade(nil, MachineVersion))
 		},
 		"smaller voter": func(r *rig) {
-			r.mustApply(command.AppendUpgrade(nil, MachineVersion))
+			r.mustApply(command.AppendUpgrade(nil, 15)) // a later version would lower call_bytes too
 			r.set(command.DerivedQuota, small)
+			r.mustApply(command.AppendUpgrade(nil, MachineVersion))
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

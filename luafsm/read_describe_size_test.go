@@ -10,44 +10,37 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-// In the dialect of old clients, the description of small instances is large for a user who doesn't see
-// their prototype. A node must lend the memory for it, and never builds one that it can't send.
+// A node must lend the memory for a description that is larger than a message.
 func TestLargeDescriptionBorrowsItsMemory(t *testing.T) {
-	const methods, docBytes, instances = 25, 8000, 500
+	const methods, docBytes = 25, 8000
 	source := `local W = object "wordy"`
 	for i := range methods {
 		source += fmt.Sprintf("\n--- %s\nfunction W.query:get%d() end", strings.Repeat("x", docBytes), i)
 	}
 	r := newRig(t)
-	r.mustDeploy("wordy.lua", source+"\n"+fmt.Sprintf(`for i = 1, %d do object(("w%%03d"):format(i), "wordy") end`, instances))
+	r.mustDeploy("wordy.lua", source)
 	v := r.m.Publish()
 	defer v.Release()
-	v.limits.messageBytes = 1 << 20
 	catalog := command.AppendCatalogQuery(nil, command.CatalogQuery{Others: command.AllObjects})
 	for _, c := range []struct {
-		right string
-		query []byte
-		free  int
-		want  command.Code
+		query              []byte
+		messageBytes, free int
+		want               command.Code
 	}{
-		{"call", catalog, 0, command.CodeOK},
-		{"call:w00*", catalog, 1 << 20, command.CodeOK},
-		{"call:w01*", catalog, 0, command.CodeOverloaded},
-		{"call:w01*", command.AppendDescribe(nil), 0, command.CodeOverloaded},
-		{"call:w0*,w1*,w2*,w3*,w4*", catalog, 1 << 30, command.CodeBudget},
+		{catalog, 1 << 20, 0, command.CodeOK},
+		{catalog, 100_000, 1 << 20, command.CodeOK},
+		{catalog, 100_000, 0, command.CodeOverloaded},
+		{command.AppendDescribe(nil), 100_000, 0, command.CodeOverloaded},
 	} {
-		rights, err := access.ParseRights([]string{c.right})
-		if err != nil {
-			t.Fatal(err)
-		}
-		q := Querier{Dialect: command.Repeated, User: access.User{Name: "ann", Rights: rights}, Lend: func(n int) error {
+		v.limits.messageBytes = c.messageBytes
+		q := Querier{Lend: func(n int) error {
 			if n > c.free {
 				return errors.New("full")
 			}
 			return nil
 		}}
 		if res, _ := command.ParseResult(q.Query(v, c.query, nil)); res.Code != c.want {
-			t.Errorf("%s with %d bytes free: got %v %s, want %v", c.right, c.free, res.Code, res.Message, c.want)
+			t.Errorf("with messages of %d bytes and %d free: got %v %s, want %v", c.messageBytes, c.free, res.Code, res.Message, c.want)
 		}
 	}
 }
@@ -77,7 +70,6 @@ func TestCatalogOfDeclaredInstances(t *testing.T) {
 		{Querier{}, command.CatalogQuery{Others: 301}, 302, false, 2},
 		{Querier{User: access.User{Name: "ann", Rights: rights}}, command.CatalogQuery{Others: command.AllObjects}, 300, false, 2},
 		{Querier{}, command.CatalogQuery{Code: 2, Others: 10, Names: []string{"t399"}}, 1, false, 1},
-		{Querier{Dialect: command.Repeated}, command.CatalogQuery{Code: 2, Others: 10, Names: []string{"t399"}}, 12, true, 13},
 	} {
 		res, _ := command.ParseResult(c.q.Query(v, command.AppendCatalogQuery(nil, c.ask), nil))
 		got, err := command.DecodeCatalogResult(res.Values)

@@ -42,9 +42,9 @@ func (d declared) hint(value lua.LValue) codec.Form {
 	return codec.AnyForm
 }
 
-// redeclared reports each watched table anew whose forms a deploy may have changed, given what preceded the deploy.
-// That replaces the deploy's own changes, which have the old forms.
-func (m *Machine) redeclared(old deployment) {
+// reportChangedForms reports again each watched table whose forms may differ from those before the deploy.
+// These reports replace the deploy's own changes to those tables, which have the old forms.
+func (m *Machine) reportChangedForms(old deployment) {
 	w := m.watches
 	if w == nil || m.current.dry {
 		return

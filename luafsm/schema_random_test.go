@@ -46,6 +46,17 @@ var schemaClasses = []string{`---@class A
 ---@field free `, `any;table;table<string, Leaf>`, `
 `}
 
+// initialSchemaClasses returns the classes with the first type in each hole.
+func initialSchemaClasses() (classes string) {
+	for i, part := range schemaClasses {
+		if i%2 == 1 {
+			part, _, _ = strings.Cut(part, ";")
+		}
+		classes += part
+	}
+	return classes
+}
+
 const schemaInit = `
 local function fill(self)
   self.shapes = {a = {kind = "a", n = 1, sub = {n = 1.5, kids = {{n = 1}}}}, b = {kind = "b", n = 2, sub = {n = 1, s = "x"}}}
@@ -165,13 +176,7 @@ func TestSchemasAgainstWholeCheck(t *testing.T) {
 		r, twin, plain := newRig(t), newRig(t), newRig(t)
 		twin.m.opts.Room = LeastRoom
 		choices, version := make([]int, len(schemaClasses)), 1
-		var classes string
-		for i, part := range schemaClasses {
-			if i%2 == 1 {
-				part, _, _ = strings.Cut(part, ";")
-			}
-			classes += part
-		}
+		classes := initialSchemaClasses()
 		deploy := func(classes, option, migrate string, version int) []byte {
 			source := fmt.Sprintf("%s\nlocal D = object('d', {version = %d%s})%sfunction D:migrate() if self == d then %s end end", classes, version, option, schemaInit, migrate)
 			return command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "d.lua", Source: source}})

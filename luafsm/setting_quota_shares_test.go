@@ -132,9 +132,10 @@ func TestUpgradeKeepsCallLimits(t *testing.T) {
 		if c.deployFirst {
 			r.mustDeploy("flood.lua", flood)
 		}
-		r.apply(command.AppendUpgrade(nil, MachineVersion))
+		r.apply(command.AppendUpgrade(nil, 15)) // in later versions, less memory lowers call_bytes
 		r.mustDeploy("flood.lua", flood)
 		r.set(command.DerivedQuota, quota.ShareBaseMin)
+		r.apply(command.AppendUpgrade(nil, MachineVersion))
 		r.m = restored(t, r.m)
 		// Return a 9 MiB string. This must fail on a new cluster, whose default limits are lower.
 		// It must succeed on an upgraded cluster, which keeps the limits that it had before the

@@ -181,7 +181,7 @@ func (g *gopherVM) traceback() string {
 	return strings.Join(lines, "\n")
 }
 
-func (g *gopherVM) walk(c *callers) {
+func (g *gopherVM) walk(c stackReader) {
 	replaced := g.replaced
 	for f := luacode.Caller(g.L); f.Exists() && c.more(); f = f.Parent() {
 		if f.Function().IsG {

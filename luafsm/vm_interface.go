@@ -39,7 +39,13 @@ type interpreter interface {
 	traceback() string
 	// walk calls c.note for each active Lua call, innermost first, including calls that tail
 	// calls have replaced. It stops early if c.more, which runs before each frame, returns false.
-	walk(c *callers)
+	walk(c stackReader)
+}
+
+// A stackReader is shown the active calls; see interpreter.walk.
+type stackReader interface {
+	note(activation)
+	more() bool
 }
 
 // placeAt returns "script:line: " for a level of the stack, or "" if it is not a Lua function.
@@ -56,7 +62,7 @@ const tracebackLinesMax = 20
 func tracebackLine(script string, line, defined int, name string) string {
 	switch {
 	case name != "" && !strings.ContainsAny(name[:1], "(<") && name != "?" && name != "main chunk":
-		return fmt.Sprintf("%s:%d: in function %s", script, line, shown(name))
+		return fmt.Sprintf("%s:%d: in function %s", script, line, truncateName(name))
 	case defined == 0:
 		return fmt.Sprintf("%s:%d: in script", script, line)
 	}

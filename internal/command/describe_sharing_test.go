@@ -8,7 +8,7 @@ import (
 	"github.com/syncsh/syncsh/internal/codec"
 )
 
-// Instances share their methods once decoded, unless they differ. Only the dialect Repeated sends them more than once.
+// Equal methods of instances are sent once, and the decoded instances share them.
 func TestDecodedInstancesShareTheirMethods(t *testing.T) {
 	put := []Method{{Name: "put", Kind: Replicated, Params: []string{"job"}, Doc: "Adds a job.", Line: 3}}
 	get := []Method{{Name: "get", Kind: QueryOnly, Params: []string{"id"}, Line: 9}}
@@ -28,32 +28,30 @@ func TestDecodedInstancesShareTheirMethods(t *testing.T) {
 		},
 		Scripts: []Script{{Name: "queue.lua", Source: "-- queue"}},
 	}}
-	for dialect, copies := range map[Dialect][2]int{Shared: {2, 2}, Repeated: {6, 7}} {
-		asCatalog, asDescription := dialect.AppendCatalogResult(nil, want), dialect.AppendDescription(nil, want.Description)
-		if dialect.CatalogSize(want) < len(asCatalog) || dialect.DescriptionSize(want.Description) < len(asDescription) {
-			t.Errorf("got the sizes %d and %d, want at least %d and %d", dialect.CatalogSize(want), dialect.DescriptionSize(want.Description), len(asCatalog), len(asDescription))
+	asCatalog, asDescription := AppendCatalogResult(nil, want), AppendDescription(nil, want.Description)
+	if CatalogSize(want) < len(asCatalog) || want.Description.Size() < len(asDescription) {
+		t.Errorf("got the sizes %d and %d, want at least %d and %d", CatalogSize(want), want.Description.Size(), len(asCatalog), len(asDescription))
+	}
+	for _, encoded := range [][]byte{asCatalog, asDescription} {
+		if got := bytes.Count(encoded, []byte(put[0].Doc)) + bytes.Count(encoded, []byte(take[0].Doc)); got != 2 {
+			t.Errorf("the two lists of methods appear %d times, want 2", got)
 		}
-		for i, encoded := range [][]byte{asCatalog, asDescription} {
-			if got := bytes.Count(encoded, []byte(put[0].Doc)) + bytes.Count(encoded, []byte(take[0].Doc)); got != copies[i] {
-				t.Errorf("dialect %d: the two lists of methods appear %d times, want %d", dialect, got, copies[i])
-			}
+	}
+	catalog, err := DecodeCatalogResult(asCatalog)
+	if err != nil {
+		t.Fatal(err)
+	}
+	d := codec.NewDecoder(asDescription)
+	description, err := DecodeDescription(&d)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, got := range []Description{catalog.Description, description} {
+		if !reflect.DeepEqual(got, want.Description) {
+			t.Fatalf("got %+v, want %+v", got, want.Description)
 		}
-		catalog, err := DecodeCatalogResult(asCatalog)
-		if err != nil {
-			t.Fatal(err)
-		}
-		d := codec.NewDecoder(asDescription)
-		description, err := DecodeDescription(&d)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, got := range []Description{catalog.Description, description} {
-			if !reflect.DeepEqual(got, want.Description) {
-				t.Fatalf("dialect %d: got %+v, want %+v", dialect, got, want.Description)
-			}
-			if !sharesMethods(got.Objects[0], got.Objects[2]) {
-				t.Error("two instances have their own copies of the same methods")
-			}
+		if !sharesMethods(got.Objects[0], got.Objects[2]) {
+			t.Error("two instances have their own copies of the same methods")
 		}
 	}
 }

@@ -28,3 +28,28 @@ func TestSyntaxOfNewerLua(t *testing.T) {
 		}
 	}
 }
+
+// A deploy may not use a function that the cluster's machine version lacks, unless it tests for it.
+func TestFunctionOfALaterMachineVersion(t *testing.T) {
+	const refusal = "a.lua:2:46: table.check_writes requires machine version 16"
+	for _, c := range []struct {
+		version    int
+		body, want string
+	}{
+		{15, "pcall(function() table.check_writes() end)", refusal},
+		{15, "if table.check_writes then table.check_writes() end", ""},
+		{16, "pcall(function() table.check_writes() end)", ""},
+	} {
+		m := luafsm.New(luafsm.Options{})
+		apply(m, command.AppendUpgrade(nil, c.version))
+		scripts := scriptsOf("== a.lua\nlocal A = object 'a'\nfunction A.replicated:try() " + c.body + " end")
+		trial := m.Try(command.AppendDeploy(nil, 0, 0, scripts), 0, false)
+		got := ""
+		if _, errors := Deploy(&trial, scripts, nil); len(errors) > 0 {
+			got, _, _ = strings.Cut(errors[0].String(), ": upgrade")
+		}
+		if got != c.want {
+			t.Errorf("%s under version %d: got the error %q, want %q", c.body, c.version, got, c.want)
+		}
+	}
+}

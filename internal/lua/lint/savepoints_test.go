@@ -17,22 +17,39 @@ func TestChangedPcall(t *testing.T) {
 	const (
 		bank    = "== bank.lua\nlocal B = object 'bank'\n"
 		catches = bank + "function B.replicated:try() pcall(error) end"
+		util    = "== util.lua\nreturn {try = function(f) return pcall(f) end}\n"
+		uses    = "local util = require 'util' function B.replicated:try() util.try(error) end\n"
+		shop    = "== shop.lua\n\nlocal B = object 'shop'\n"
 	)
 	list, _ := scripts.Get("list.lua")
 	for name, c := range map[string]struct{ before, after, want string }{
-		"same source":     {catches, catches, "bank.lua:2:29"},
-		"changed source":  {catches, bank + "\nfunction B:migrate() xpcall(error, type) end", "bank.lua:3:22"},
-		"helper":          {bank + "local function try(f) return pcall(f) end function B.replicated:f() try(error) end", "", "bank.lua:2:30"},
-		"alias":           {bank + "local try = pcall function B.replicated:f() try(error) end", "", "bank.lua:2:13"},
-		"module":          {"== util.lua\nreturn {try = function(f) return pcall(f) end}", "", "util.lua:1:34"},
-		"new pcall":       {bank, catches, ""},
-		"removed pcall":   {catches, bank, ""},
-		"other script":    {catches, "== shop.lua\nlocal S = object 'shop' function S.replicated:try() pcall(error) end", ""},
-		"query":           {bank + "function B.query:try() return pcall(error) end", "", ""},
-		"local method":    {bank + "local function try() pcall(error) end function B:run() try() pcall(error) end", "", ""},
-		"while loading":   {bank + "pcall(error)", "", ""},
-		"silenced":        {catches, catches + " -- syncsh: ignore changed-pcall", ""},
-		"built-in object": {"== list.lua\n" + strings.ReplaceAll(list.Source, "== ", "==\t"), "", ""},
+		"same source":                     {catches, catches, "bank.lua:2:29"},
+		"changed source":                  {catches, bank + "\nfunction B:migrate() xpcall(error, type) end", "bank.lua:3:22"},
+		"helper":                          {bank + "local function try(f) return pcall(f) end function B.replicated:f() try(error) end", "", "bank.lua:2:30"},
+		"alias":                           {bank + "local try = pcall function B.replicated:f() try(error) end", "", "bank.lua:2:13"},
+		"global table":                    {bank + "function B.replicated:try() _G.pcall(error) end", "", "bank.lua:2:32"},
+		"module":                          {util + bank + uses, "", "bank.lua:1:1"},
+		"unused module":                   {util, "", ""},
+		"module of client code":           {util + bank + strings.Replace(uses, ".replicated", "", 1), "", ""},
+		"module that is pcall":            {"== util.lua\nreturn pcall\n" + bank + "local try = require 'util' function B.replicated:try() try(error) end", "", "bank.lua:1:1"},
+		"module that has pcall":           {"== util.lua\nreturn {try = pcall}\n" + bank + uses, "", "bank.lua:1:1"},
+		"comment in the module":           {strings.Replace(util, "}", "} -- syncsh: ignore changed-pcall", 1) + bank + uses, "", "bank.lua:1:1"},
+		"moved to a module":               {catches, util + bank + uses, "bank.lua:1:1"},
+		"moved object":                    {catches, "== bank.lua\n\n" + strings.Replace(catches, "bank.lua", "money.lua", 1), "money.lua:2:29"},
+		"one of two users":                {util + bank + uses + shop + uses, util + shop + uses, "shop.lua:2:1"},
+		"new user of an old module":       {util + bank + uses, util + shop + uses, "shop.lua:2:1"},
+		"changed module of an old script": {util + bank + uses, util + "-- edited", "bank.lua:1:1"},
+		"new module":                      {bank, util + shop + uses, ""},
+		"added method":                    {bank + "return B\n== more.lua\nlocal B = require 'bank' function B.replicated:try() pcall(error) end", bank + "return B\n", "bank.lua:1:1"},
+		"shared table":                    {"== util.lua\nreturn {}\n" + bank + uses + "== more.lua\nrequire('util').try = function(f) pcall(f) end", bank + uses, "bank.lua:1:1"},
+		"new pcall":                       {bank, catches, ""},
+		"removed pcall":                   {catches, bank, ""},
+		"other script":                    {catches, "== shop.lua\nlocal S = object 'shop' function S.replicated:try() pcall(error) end", ""},
+		"query":                           {bank + "function B.query:try() return pcall(error) end", "", ""},
+		"local method":                    {bank + "local function try() pcall(error) end function B:run() try() pcall(error) end", "", ""},
+		"while loading":                   {bank + "pcall(error)", "", ""},
+		"silenced":                        {catches, catches + " -- syncsh: ignore changed-pcall", ""},
+		"built-in object":                 {"== list.lua\n" + strings.ReplaceAll(list.Source, "== ", "==\t"), "", ""},
 	} {
 		if c.after == "" {
 			c.after = c.before

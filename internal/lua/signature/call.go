@@ -26,19 +26,18 @@ func ParamsOf(d *command.Description, object string, m command.Method) (Signatur
 }
 
 // withModules returns the named script and those that it requires, directly or not.
-func withModules(scripts []command.Script, name string) (own []command.Script) {
-	for todo := []string{name}; len(todo) > 0; todo = todo[1:] {
-		i := slices.IndexFunc(scripts, func(s command.Script) bool { return s.Name == todo[0] })
-		if i < 0 || slices.Contains(own, scripts[i]) {
-			continue
-		}
-		own = append(own, scripts[i])
-		code, _ := split(scripts[i].Source)
-		for _, module := range (&script{code: code}).arguments("require") {
-			todo = append(todo, module+".lua")
-		}
+func withModules(scripts []command.Script, name string) []command.Script {
+	find := func(name string) (command.Script, bool) { return command.FindScript(scripts, name) }
+	s, ok := find(name)
+	if !ok {
+		return nil
 	}
-	return own
+	return command.AppendModules([]command.Script{s}, s, requiredModules, find)
+}
+
+func requiredModules(s command.Script) []string {
+	code, _ := split(s.Source)
+	return (&script{code: code}).arguments("require")
 }
 
 // declaresAll reports whether p declares every name that its annotations use, so that no other script can affect them.

@@ -125,7 +125,7 @@ func TestKeyTTLFreesAFullQuota(t *testing.T) {
 		r.fillQuota()
 		r.mustExec(`ledger:configure({key_ttl = 86400})`)
 		r.runFor(86_400_000)
-		r.expect("the keys after a payment", r.mustExec(`ledger:deposit("a", 1, "new") return ledger.keys_count`), "1")
+		r.expect("the keys after a payment", r.mustExec(`ledger:deposit("a", 1, "new") return ledger.kept`), "1")
 	}
 }
 
@@ -134,15 +134,15 @@ func TestDeployReplacesEarlierDefaults(t *testing.T) {
 	effort.Long(t)
 	const (
 		last, first = "0676f8ce", "7c917567"
-		safe        = "{capacity=1000000000,dead=1000000000,tries=20}"
+		safe        = "{backoff=1,backoff_max=3600,capacity=1000000000,dead=1000000000,tries=20}"
 	)
 	for _, c := range []struct{ release, object, chosen, want string }{
 		{last, "queue", "", safe},
 		{last, "pqueue", "", safe},
 		{first, "queue", "", safe},
-		{last, "queue", "capacity = 50, backoff = 0", "{backoff=0,capacity=50,dead=1000000000,tries=20}"},
-		{last, "queue", "tries = 3", "{capacity=1000000000,dead=1000000000,tries=3}"},
-		{last, "queue", "capacity = 10000, dead = 10000", "{capacity=10000,dead=10000,tries=5}"},
+		{last, "queue", "capacity = 50, backoff = 0", "{backoff=0,backoff_max=3600,capacity=50,dead=1000000000,tries=20}"},
+		{last, "queue", "tries = 3", "{backoff=1,backoff_max=3600,capacity=1000000000,dead=1000000000,tries=3}"},
+		{last, "queue", "capacity = 10000, dead = 10000", "{backoff=1,backoff_max=3600,capacity=10000,dead=10000,tries=5}"},
 		{last, "ledger", "", "{key_ttl=0,keys=1000000000}"},
 		{last, "ledger", "key_ttl = 86401, keys = 500", "{key_ttl=86401,keys=500}"},
 	} {
@@ -161,6 +161,7 @@ func TestDeployKeepsTheKeysOfALedger(t *testing.T) {
 	r.mustDeploy("ledger.lua", scriptOfLastRelease(t, "ledger.lua"))
 	r.mustExec(`ledger:open("a") ledger:deposit("a", 5, "k")`)
 	r.mustDeploy("ledger.lua", script(t, "ledger.lua"))
+	r.runFor(1000)
 	r.expect("the timers", r.timerCounts(), "0 pending, 0 failed, 0 evicted")
 	r.runFor(2 * 86_400_000)
 	r.expect("the balance after a retry and a refund", r.mustExec(`ledger:deposit("a", 5, "k") ledger:refund("k", 2, "r") return ledger:balance("a")`), "3")

@@ -34,6 +34,7 @@ func TestFailingQueueDrainsAtAFullQuota(t *testing.T) {
 	for range 12 {
 		r.mustExec(`for i = 1, 500 do queue:put(("x"):rep(2100)) end`)
 	}
+	r.mustExec(`for _, job in pairs(queue.ready) do job.joined = nil end`) // as in jobs of 0.17, whose death frees nothing
 	r.fillQuota()
 	for range 120 {
 		r.mustExec(`for i = 1, 50 do queue:reserve() end`)
@@ -51,6 +52,26 @@ queue:explain(receipt, "why")
 queue:give_up(receipt)
 local letter = queue:details("dead", 1, id - 1)[1]
 return letter.error, now() - letter.failed_at`), "why 0")
+}
+
+// Reservations expire, back off and become ready again at a full quota, and no timer fails.
+func TestCrashesBackOffAtAFullQuota(t *testing.T) {
+	effort.Long(t)
+	for _, object := range []string{"queue", "pqueue"} {
+		r := libraryRig(t, object, "", object+":qsize()")
+		r.mustExec(object + `:configure({backoff = 30})`)
+		r.mustExec(`for i = 1, 200 do ` + object + `:add(("x"):rep(2100), {key = i % 2 == 0 and "k" .. i or nil}) end`)
+		for _, want := range []string{"200 0 0", "0 100 0"} { // a keyed retry counts as delayed
+			r.fillQuota()
+			for range 4 {
+				r.mustExec(`for i = 1, 50 do ` + object + `:reserve(1) end`)
+			}
+			r.runFor(5000)
+			r.expect(object+" after the reservations", r.read(), want)
+		}
+		r.runFor(60_000)
+		r.expect(object+" after the backoff", r.read(), "200 0 0")
+	}
 }
 
 // All queues share that room, so the times of each must take little of it.

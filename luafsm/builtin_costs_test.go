@@ -144,7 +144,7 @@ o:pause() o:is_paused() o:resume()
 o:explain(next(o.taken), "why") o:give_up((next(o.taken)))
 o:snooze(next(o.taken), 60)
 local job = o:details("delayed", 1)[1] assert(o:remove(job.state, job.place, job.id))
-o:purge("ready", 10) o:revive_all(10)
+o:purge("ready", 10) o:revive_all(10) o:retry_now(10)
 o:list("ready", 10) o:list("reserved", 10) o:list("delayed", 10) o:delayed()
 o:dead_letters(10) o:peek() o:qsize() o:empty() o:full()`
 )

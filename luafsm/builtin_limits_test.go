@@ -117,7 +117,7 @@ func TestLedgerKeepsKeysByAge(t *testing.T) {
 	r.expect("the first payment again", show(r.call("ledger", "deposit", "a", 1, "k0")), "1")
 	r.clock += 1000
 	r.tick()
-	r.expect("after a day", known("k0")+known("one more")+show(r.query(command.AppendGet(nil, "ledger", args("keys_count")))), "falsefalse0")
+	r.expect("after a day", known("k0")+known("one more")+show(r.query(command.AppendGet(nil, "ledger", args("kept")))), "falsefalse0")
 }
 
 // A leaderboard with 50,000 players must still be cheap to use. Updating a score must stay under a

@@ -48,7 +48,7 @@ func TestLibraryRearmsEarlyTimers(t *testing.T) {
 		"election":    {`election:stand("e", "a", 60)`, `next(election.offices) == nil`},
 		"kv":          {`kv:put("k", 1, 60)`, `kv.count == 0`},
 		"lease":       {`lease:grant(60)`, `lease.count == 0`},
-		"ledger":      {`ledger:configure({key_ttl = 60}) ledger:open("a") ledger:deposit("a", 1, "k")`, `ledger.keys_count == 0`},
+		"ledger":      {`ledger:configure({key_ttl = 60}) ledger:open("a") ledger:deposit("a", 1, "k")`, `ledger.kept == 0`},
 		"lock":        {`lock:try_acquire("l", "a", 60)`, `next(lock.held) == nil`},
 		"pqueue":      {`pqueue:put(1) pqueue:reserve(60)`, `pqueue.ready_count == 1`},
 		"queue":       {`queue:put(1) queue:reserve(60)`, `queue.ready_count == 1`},

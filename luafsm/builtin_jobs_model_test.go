@@ -153,11 +153,16 @@ func (m *jobsModel) runUntil(end int64) {
 		j := slices.MinFunc(timed, func(a, b *modelJob) int { return cmp.Compare(a.due, b.due) })
 		m.now = j.due
 		if j.state == "reserved" {
-			if j.backsOff {
+			switch {
+			case j.backsOff:
 				m.reached["a backoff ends"] = true
 				j.backsOff = false
+				m.retry(j)
+			case j.tries == 1:
+				m.retry(j)
+			default:
+				m.fail(j, 0)
 			}
-			m.retry(j)
 			if j.state == "dead" && j.failure.text == "" {
 				m.reached["a last try expires"] = true
 				j.failure.text = "the reservation expired"
@@ -425,7 +430,7 @@ func (m *jobsModel) describe() string {
 func TestJobsModel(t *testing.T) {
 	effort.Long(t)
 	reached := map[string]bool{}
-	for seed := range effort.Pick[uint64](2, 10, 100) {
+	for seed := range effort.Pick[uint64](3, 10, 100) {
 		object := []string{"queue", "pqueue"}[seed%2]
 		t.Run(fmt.Sprint(object, " seed ", seed), func(t *testing.T) { compareWithJobsModel(t, object, seed, reached) })
 	}

@@ -78,6 +78,9 @@ func (m *jobsModel) randomOperatorCall(random *rand.Rand) (call string, want any
 		afterID := dead[0].id
 		return fmt.Sprintf("q:revive_all(%d, %d)", limit, afterID), m.reviveAll(limit, afterID)
 	}
+	if len(m.in("dead")) > 1 && random.IntN(4) > 0 { // a rare chance to get a cursor
+		limit = 1
+	}
 	return fmt.Sprintf("q:revive_all(%d)", limit), m.reviveAll(limit, 0)
 }
 

@@ -366,7 +366,7 @@ func TestLedgerModel(t *testing.T) {
 			r.call("ledger", "open", n)
 		}
 		refuse := func(s modelCall, who string, n int) modelCall {
-			s.want = fmt.Sprintf("script: ledger:%s: %s has %d, not %d", map[string]string{"withdraw": "withdraw(account, amount, key)", "transfer": "transfer(from, to, amount, key)"}[s.method], who, balance[who], n)
+			s.want = fmt.Sprintf("script: insufficient_funds: ledger:%s: %s has %d, not %d", map[string]string{"withdraw": "withdraw(account, amount, key)", "transfer": "transfer(from, to, amount, key)"}[s.method], who, balance[who], n)
 			return s
 		}
 		return func() modelCall {

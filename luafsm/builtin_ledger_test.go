@@ -3,6 +3,7 @@ package luafsm
 import (
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -13,6 +14,9 @@ import (
 
 // ledgerBeforeStatements returns the ledger's script of release 0.15.
 func ledgerBeforeStatements(t testing.TB) string { return releasedScript(t, "43f029f8", "ledger.lua") }
+
+// ledgerWithTexts returns the ledger's script of release 0.17, which stores each payment as a text.
+func ledgerWithTexts(t testing.TB) string { return releasedScript(t, "2955ab37", "ledger.lua") }
 
 const ledgerAccounts = 1000
 
@@ -37,25 +41,33 @@ func transfers(first, count int) (commands [][]byte) {
 	return commands
 }
 
-// Without statements, a payment takes as many bytes as in release 0.15. With them, it takes at most a quarter more.
+// A payment takes no more of the quota than in release 0.17, with statements or without.
 func TestBytesOfAPayment(t *testing.T) {
 	effort.Long(t)
 	measure := func(source string, statements bool) int64 {
 		r := newLedger(t, source, statements)
-		before := r.m.store.Size()
+		before := r.m.Usage().Bytes
 		r.apply(transfers(0, 5000)...)
-		return r.m.store.Size() - before
+		return r.m.Usage().Bytes - before
 	}
-	released := measure(ledgerBeforeStatements(t), false)
-	plain := measure(script(t, "ledger.lua"), false)
-	linked := measure(script(t, "ledger.lua"), true)
-	t.Logf("a payment takes %d bytes, and %d with statements", plain/5000, linked/5000)
-	if plain != released || 4*linked > 5*released {
-		t.Errorf("the payments take %d bytes, and %d with statements; they took %d", plain, linked, released)
+	for _, statements := range []bool{false, true} {
+		released := measure(ledgerWithTexts(t), statements)
+		current := measure(script(t, "ledger.lua"), statements)
+		t.Logf("statements = %v: a payment takes %d bytes, and took %d", statements, current/5000, released/5000)
+		if current > released {
+			t.Errorf("statements = %v: the payments take %d bytes, and took %d", statements, current, released)
+		}
 	}
 }
 
-// The methods of release 0.15 return what they did there, with statements or without.
+var refusalCode = regexp.MustCompile(`[a-z_]+: (ledger:)`)
+
+// withoutCode removes the codes of a refusal and of its error.
+func withoutCode(result string) string {
+	return refusalCode.ReplaceAllString(strings.TrimPrefix(result, "script: "), "$1")
+}
+
+// The methods of release 0.15 return what they did there, with statements or without. Only the codes are new.
 func TestLedgerResultsOfTheLastRelease(t *testing.T) {
 	effort.Long(t)
 	rigs := []*rig{newRig(t), newRig(t), newRig(t)}
@@ -83,7 +95,7 @@ func TestLedgerResultsOfTheLastRelease(t *testing.T) {
 			r.clock += 200
 			r.tick()
 			result, _, _ := strings.Cut(r.exec(source), "; ") // without the advice
-			results = append(results, result)
+			results = append(results, withoutCode(result))
 		}
 		if results[1] != results[0] || results[2] != results[0] {
 			t.Fatalf("%s gives %q in 0.15, now, and with statements", source, results)
@@ -91,12 +103,12 @@ func TestLedgerResultsOfTheLastRelease(t *testing.T) {
 	}
 }
 
-// BenchmarkPayments compares the CPU time and the bytes of a transfer with those under the script of release 0.15.
-// The three ledgers take turns, so a busy host slows them alike.
+// BenchmarkPayments compares the CPU time and the bytes of a transfer with those under the script of release 0.17.
+// The ledgers take turns, so a busy host slows them alike.
 func BenchmarkPayments(b *testing.B) {
 	const perEntry = 250
-	current := script(b, "ledger.lua")
-	rigs := []*rig{newLedger(b, ledgerBeforeStatements(b), false), newLedger(b, current, false), newLedger(b, current, true)}
+	released, current := ledgerWithTexts(b), script(b, "ledger.lua")
+	rigs := []*rig{newLedger(b, released, false), newLedger(b, current, false), newLedger(b, released, true), newLedger(b, current, true)}
 	spent, grown := make([]time.Duration, len(rigs)), make([]int64, len(rigs))
 	payments := 0
 	for round := 0; b.Loop(); round++ {
@@ -113,10 +125,10 @@ func BenchmarkPayments(b *testing.B) {
 			grown[i] += rigs[i].m.store.Size() - size
 		}
 	}
-	b.ReportMetric(float64(spent[0].Microseconds())/float64(payments), "cpu-µs/payment-0.15")
-	b.ReportMetric(float64(grown[0])/float64(payments), "B/payment-0.15")
+	b.ReportMetric(float64(spent[0].Microseconds())/float64(payments), "cpu-µs/payment-0.17")
+	b.ReportMetric(float64(grown[0])/float64(payments), "B/payment-0.17")
 	for i, name := range []string{"plain", "statements"} {
-		b.ReportMetric(float64(spent[i+1])/float64(spent[0]), "cpu-ratio-"+name)
-		b.ReportMetric(float64(grown[i+1])/float64(grown[0]), "bytes-ratio-"+name)
+		b.ReportMetric(float64(spent[2*i+1])/float64(spent[2*i]), "cpu-ratio-"+name)
+		b.ReportMetric(float64(grown[2*i+1])/float64(grown[2*i]), "bytes-ratio-"+name)
 	}
 }
