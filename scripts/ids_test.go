@@ -6,12 +6,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/test/effort"
 )
 
-// Every replicated method rejects an id or a name of the wrong type, such as "5" for 5, instead
-// of silently changing nothing. The methods' annotations give the right types.
+// Every method rejects an id or a name of the wrong type, such as "5" for 5, instead of silently
+// changing or finding nothing. The methods' annotations give the right types. The calls come from a
+// chunk, because a client's arguments would be checked before the method runs.
 func TestIDsOfTheWrongTypeAreRejected(t *testing.T) {
 	effort.Long(t)
 	idParams := strings.Fields("id receipt token generation claim name key owner account player service party candidate")
@@ -24,7 +26,7 @@ func TestIDsOfTheWrongTypeAreRejected(t *testing.T) {
 	for _, object := range describeBuiltins(t).Objects {
 		for _, method := range object.Methods {
 			name := object.Name + ":" + method.Name
-			if method.Kind != command.Replicated || slices.Contains(timerMethods, method.Name) || name == "barrier:forget" {
+			if method.Kind == command.Local || slices.Contains(timerMethods, method.Name) || name == "barrier:forget" {
 				continue
 			}
 			typeOf := map[string]string{}
@@ -41,7 +43,11 @@ func TestIDsOfTheWrongTypeAreRejected(t *testing.T) {
 				}
 				args[position] = wrongValue[typeOf[param]]
 				tried++
-				if library.call(object.Name, method.Name, args...) == "" {
+				encoded, err := client.EncodeArgs(args...)
+				if err != nil {
+					t.Fatal(err)
+				}
+				if library.apply(command.AppendExec(nil, name+"(...)", encoded)) == "" {
 					t.Errorf("%s accepts %#v as its %s", name, args[position], param)
 				}
 			}

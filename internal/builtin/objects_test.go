@@ -36,7 +36,7 @@ func TestRowsDescribeTheirScripts(t *testing.T) {
 		if row.Methods.Original == nil {
 			t.Errorf("%s has no fingerprint, so any object of that name would count as built in", o.Name)
 		}
-		methods := slices.Concat(row.Methods.Original, row.Methods.Added, row.Setters, row.Verdicts, row.Counters.Evidence)
+		methods := slices.Concat(row.Methods.Original, row.Methods.Added, row.Setters, row.Reports, row.Counters.Evidence)
 		fields := slices.Clone(row.Counters.Fields)
 		for _, path := range row.Times {
 			fields = append(fields, strings.FieldsFunc(path, func(c rune) bool { return c == '.' || c == '*' })...)
