@@ -144,7 +144,7 @@ func frameKinds() []frameKind {
 			},
 			func(b []byte, v any) []byte {
 				c := v.(changeValue)
-				return AppendChange(b, c.Request, c.Index, AppendChanges(nil, c.Changes, Version))
+				return AppendChange(b, c.Request, c.Index, AppendChanges(nil, c.Changes))
 			},
 			func(f []byte) (any, error) { r, i, c, err := DecodeChange(f); return changeValue{r, i, c}, err }},
 		{"event",

@@ -18,6 +18,8 @@ type Usage struct {
 	Indexes []IndexUsage `msgpack:"indexes,omitempty" json:"indexes,omitempty"`
 	// WriteLimit is the memory that a call may now hold for its changes, or 0 if there is no limit.
 	WriteLimit int64 `msgpack:"write_limit,omitempty" json:"write_limit,omitempty"`
+	// Prototypes has the prototype of each object in Objects and Indexes, by which permissions may cover it.
+	Prototypes map[string]string `msgpack:"prototypes,omitempty" json:"-"`
 }
 
 // IndexUsage is the size of one index of one object.
@@ -38,12 +40,13 @@ type ObjectUsage struct {
 
 // VisibleUsage returns a copy of u that lists only the objects for which visible returns
 // true. u may be nil.
-func VisibleUsage(u *Usage, visible func(object string) bool) *Usage {
+func VisibleUsage(u *Usage, visible func(object, prototype string) bool) *Usage {
 	if u == nil {
 		return nil
 	}
 	limited := *u
-	limited.Objects = slices.DeleteFunc(slices.Clone(u.Objects), func(o ObjectUsage) bool { return !visible(o.Name) })
-	limited.Indexes = slices.DeleteFunc(slices.Clone(u.Indexes), func(ix IndexUsage) bool { return !visible(ix.Object) })
+	limited.Objects = slices.DeleteFunc(slices.Clone(u.Objects), func(o ObjectUsage) bool { return !visible(o.Name, u.Prototypes[o.Name]) })
+	limited.Indexes = slices.DeleteFunc(slices.Clone(u.Indexes), func(ix IndexUsage) bool { return !visible(ix.Object, u.Prototypes[ix.Object]) })
+	limited.Prototypes = nil
 	return &limited
 }

@@ -13,18 +13,18 @@ func TestPick(t *testing.T) {
 		theirs Versions
 		want   int
 	}{
-		{"", Versions{4, 10}, 10}, // release 0.16
+		{"", Versions{10, 11}, 11}, // release 0.17
 		{"", Versions{4, Version + 1}, Version},
 		{"x", Versions{4, Version + 1}, Version + 1},
-		{"", Versions{4, 9}, 0},
-		{"", Versions{11, 10}, 0},
+		{"", Versions{4, 10}, 0},
+		{"", Versions{12, 11}, 0},
 	} {
 		ahead = c.ahead
 		if got, err := Pick(c.theirs); got != c.want || (c.want == 0) != errors.Is(err, ErrVersion) {
 			t.Errorf("%v with %v: %d, %v", Spoken(), c.theirs, got, err)
 		}
 	}
-	if _, err := Pick(Versions{3, 3}); !strings.HasPrefix(err.Error(), "local protocol 10-11, remote 3: no protocol version in common") {
+	if _, err := Pick(Versions{3, 3}); !strings.HasPrefix(err.Error(), "local protocol 11-12, remote 3: no protocol version in common") {
 		t.Error(err)
 	}
 }

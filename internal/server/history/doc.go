@@ -1,6 +1,7 @@
-// Package history reconstructs earlier states by replaying the log of a data directory.
+// Package history reconstructs earlier states by replaying the log of a data directory, or of a
+// backup destination.
 //
-// A Past only reads the directory, so a node may be using it. At returns the state after a
+// A Past only reads its source, so a node may be using it. At returns the state after a
 // log index, Blame finds the calls that changed a path, and Rehearse reruns past calls with
 // different scripts. Each replay starts at a snapshot and compares digests when it reaches
 // the next one. A mismatch means that this build interprets the log differently from the

@@ -110,3 +110,25 @@ function Shop.replicated:buy() return till:spend(60) end`, version)}
 		t.Errorf("%d calls have the differences %q, expected 1 with none", r.Calls(), got)
 	}
 }
+
+// A rehearsed script has the library that its deploy will give it, even in calls from before the upgrade.
+func TestRehearsalHasTheLibraryOfTheDeploy(t *testing.T) {
+	shelf := func(version int, check string) command.Script {
+		return command.Script{Name: "shelf.lua", Source: fmt.Sprintf(`local Shelf = object("shelf", {version = %d})
+function Shelf:migrate() end
+function Shelf.replicated:put(n) return (pcall(function() self.n = n %s end)) end`, version, check)}
+	}
+	fs := persist.NewMemFS()
+	w := newFakeNode(t, "n1", fs)
+	w.commit(command.AppendUpgrade(nil, 15))
+	w.deploy(shelf(1, ""))
+	w.commit(call("shelf", "put", 1))
+	last := w.commit(command.AppendUpgrade(nil, luafsm.MachineVersion))
+	for _, version := range []int{1, 2} {
+		r, err := open(t, "n1", fs).Rehearse(t.Context(), []command.Script{shelf(version, "table.check_writes()")}, 0, last)
+		w.must(err)
+		if got := differencesOf(r); got != "" || r.Calls() != 1 {
+			t.Errorf("at version %d, %d calls have the differences %q, expected 1 with none", version, r.Calls(), got)
+		}
+	}
+}

@@ -38,7 +38,7 @@ func TestMain(m *testing.M) {
 // resolveConfig returns the endpoint and the credentials that a request would use, or the error.
 // It makes no request to S3.
 func resolveConfig() string {
-	client, err := newClient()
+	client, _, err := newClient()
 	if err != nil {
 		return err.Error()
 	}
@@ -105,6 +105,33 @@ func TestProfileFiles(t *testing.T) {
 			got := resolveConfig()
 			if isError := !strings.HasPrefix(c.want, "127.") && !strings.HasPrefix(c.want, "s3."); got != c.want && !(isError && strings.Contains(got, c.want)) {
 				t.Errorf("got %s, want %s", got, c.want)
+			}
+		})
+	}
+}
+
+// A retry mode that only the AWS CLI knows fails at once, so that no node starts and then never backs up.
+// The error names the setting, and a value with which the store opens.
+func TestLegacyRetryMode(t *testing.T) {
+	const profile = "endpoint_url = http://127.0.0.1:1\naws_access_key_id = id\naws_secret_access_key = secret\n"
+	for name, c := range map[string]struct{ config, variable, setting string }{
+		"variable": {"[default]\n" + profile, "AWS_RETRY_MODE=MODE!", "AWS_RETRY_MODE is"},
+		"profile":  {"[profile shop]\nretry_mode = MODE!\n" + profile, "AWS_PROFILE=shop", `retry_mode in the AWS profile "shop"`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			set := func(mode string) {
+				setAWSConfig(t, strings.ReplaceAll(c.config, "MODE!", mode), "", strings.ReplaceAll(c.variable, "MODE!", mode))
+			}
+			set("legacy")
+			_, err := Open("s3://bucket")
+			for _, want := range []string{c.setting, `"legacy"`, `set it to "standard"`} {
+				if err == nil || !strings.Contains(err.Error(), want) {
+					t.Errorf("got %v, want an error with %s", err, want)
+				}
+			}
+			set("standard")
+			if got, want := resolveConfig(), "127.0.0.1:1 id secret"; got != want {
+				t.Errorf("after following the advice: got %s, want %s", got, want)
 			}
 		})
 	}

@@ -15,10 +15,14 @@ import (
 // idleTimeout is how long a transfer may stall. It matches the AWS CLI; tests shorten it.
 var idleTimeout = time.Minute
 
+// keepAlive is how long a connection waits for the next request. It outlasts the usual --backup-delay, and
+// is short enough that a service or a firewall rarely drops the connection first.
+const keepAlive = 15 * time.Second
+
 // limitIdleTime makes every request of a transport fail once it stalls, in either direction.
 func limitIdleTime(t *http.Transport) {
 	dial, timeout := t.DialContext, idleTimeout
-	t.DisableKeepAlives = true // backups are rare, and a stopped node must not leak goroutines
+	t.IdleConnTimeout = keepAlive
 	t.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
 		conn, err := dial(ctx, network, addr)
 		if err != nil {

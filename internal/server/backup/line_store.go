@@ -1,0 +1,167 @@
+package backup
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/zeebo/xxh3"
+
+	"github.com/syncsh/syncsh/internal/server/piece"
+	"github.com/syncsh/syncsh/persist"
+)
+
+// beginSuffix ends the name of a marker. The rest of the name is when its line began, in Unix milliseconds.
+const beginSuffix = ".begin"
+
+// pieceBytesMax bounds the file that is read as a piece. A piece has a few megabytes, and at most one large entry.
+const pieceBytesMax = 256 << 20
+
+// A lineStore is a line's subdirectory.
+type lineStore struct {
+	Store
+	Line
+}
+
+func openLine(root Store, l Line) lineStore { return lineStore{root.Sub(l.String()), l} }
+
+// contents is the listing of a line.
+type contents struct {
+	pieces []Piece // sorted by sortPieces
+	begin  int64   // the time of the earliest marker, or 0 if there is none
+	files  []File  // all that are not pieces
+}
+
+func (s lineStore) contents(ctx context.Context) (c contents, err error) {
+	files, err := s.List(ctx)
+	if err != nil {
+		return c, fmt.Errorf("list %s: %w", s.Location(""), err)
+	}
+	for _, f := range files {
+		if p, ok := parsePiece(f); ok {
+			c.pieces = append(c.pieces, p)
+			continue
+		}
+		c.files = append(c.files, f)
+		if ms := beginTime(f.Name); ms > 0 && (c.begin == 0 || ms < c.begin) {
+			c.begin = ms
+		}
+	}
+	sortPieces(c.pieces)
+	return c, nil
+}
+
+// beginTime returns the time in a marker's name, or 0 for any other name.
+func beginTime(name string) int64 {
+	digits, ok := strings.CutSuffix(name, beginSuffix)
+	ms, err := strconv.ParseInt(digits, 10, 64)
+	if !ok || err != nil {
+		return 0
+	}
+	return ms
+}
+
+func (s lineStore) put(ctx context.Context, name string, content []byte) error {
+	if err := s.Put(ctx, name, io.NewSectionReader(bytes.NewReader(content), 0, int64(len(content)))); err != nil {
+		return fmt.Errorf("write %s: %w", s.Location(name), err)
+	}
+	return nil
+}
+
+func (s lineStore) markBegin(ctx context.Context, ms int64) error {
+	return s.put(ctx, fmt.Sprint(ms, beginSuffix), []byte(s.Cluster+"\n"))
+}
+
+// sum depends on the cluster, so that a piece which was copied from another cluster's log is corrupt.
+func (s lineStore) sum(content []byte) uint64 {
+	return xxh3.HashSeed(content, xxh3.HashString(s.Cluster))
+}
+
+// write stores one or more consecutive frames as a piece.
+func (s lineStore) write(ctx context.Context, frames ...piece.Frame) (Piece, error) {
+	p := Piece{After: frames[0].After, Last: frames[len(frames)-1].Last}
+	parts := make([][]byte, len(frames))
+	for i, f := range frames {
+		parts[i] = f.Bytes
+		p.Clock = max(p.Clock, f.Clock)
+	}
+	content := parts[0]
+	if len(parts) > 1 {
+		content = bytes.Join(parts, nil)
+	}
+	p.Sum = s.sum(content)
+	p.Size = int64(len(content))
+	return p, s.put(ctx, p.String(), content)
+}
+
+// read returns a piece's frames. It returns persist.ErrDamage only if all listed bytes have arrived.
+func (s lineStore) read(ctx context.Context, p Piece) ([]piece.Frame, error) {
+	location := s.Location(p.String())
+	if p.Size > pieceBytesMax {
+		return nil, &persist.DamageError{File: location, Reason: "it is too large for a piece of the log"}
+	}
+	content, err := s.download(ctx, p)
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", location, err)
+	}
+	if s.sum(content) != p.Sum {
+		// The size counts only here, since a service that compresses or encrypts may list another one.
+		if err := CompareSizes(int64(len(content)), p.Size); err != nil {
+			return nil, fmt.Errorf("read %s: %w", location, err)
+		}
+		return nil, &persist.DamageError{File: location, Reason: "checksum mismatch"}
+	}
+	frames, err := piece.Split(content)
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", location, err)
+	}
+	if len(frames) == 0 || frames[0].After != p.After || frames[len(frames)-1].Last != p.Last {
+		return nil, &persist.DamageError{File: location, Reason: "it holds other entries than its name says"}
+	}
+	return frames, nil
+}
+
+func (s lineStore) download(ctx context.Context, p Piece) ([]byte, error) {
+	r, _, err := s.Open(ctx, p.String())
+	if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+	content := bytes.NewBuffer(make([]byte, 0, max(p.Size, 0)+bytes.MinRead))
+	_, err = content.ReadFrom(io.LimitReader(r, pieceBytesMax+1))
+	return content.Bytes(), cmp.Or(err, ctx.Err())
+}
+
+// A fetched is the result of reading a piece.
+type fetched struct {
+	frames []piece.Frame
+	err    error
+}
+
+// readAll reads pieces, up to the given number at a time. Unless that is above 1, it starts no goroutine.
+func (s lineStore) readAll(ctx context.Context, pieces []Piece, parallel int) []fetched {
+	results := make([]fetched, len(pieces))
+	var readers sync.WaitGroup
+	slots := make(chan struct{}, max(parallel, 0))
+	for i, p := range pieces {
+		if parallel <= 1 {
+			results[i].frames, results[i].err = s.read(ctx, p)
+			continue
+		}
+		slots <- struct{}{}
+		readers.Go(func() {
+			results[i].frames, results[i].err = s.read(ctx, p)
+			<-slots
+		})
+	}
+	readers.Wait()
+	return results
+}
+
+func isDamage(err error) bool { return errors.Is(err, persist.ErrDamage) }

@@ -1,0 +1,337 @@
+package backup_test
+
+import (
+	"errors"
+	"io"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/syncsh/syncsh/internal/server/backup"
+)
+
+func totalSize(files []backup.File) (size int64) {
+	for _, f := range files {
+		size += f.Size
+	}
+	return size
+}
+
+// Small pieces are merged into ones of at least a sixteenth of WorkBytes, without leaving copies.
+func TestSmallPiecesAreMerged(t *testing.T) {
+	h := newTestHost(t)
+	h.calls(500, 1000)
+	h.expect("2-501")
+	if pieces := h.pieces(1); len(pieces) > 10 || totalSize(pieces) > 500*1150 {
+		t.Errorf("%d pieces with %d bytes", len(pieces), totalSize(pieces))
+	}
+}
+
+// The large frames of a heavy load are joined as they are, and leave no copies either.
+func TestLargeFramesAreNotCompressedAgain(t *testing.T) {
+	h := newTestHost(t)
+	h.shipper.WorkBytes = 16 << 20
+	h.calls(2, 100_000)
+	want := totalSize(h.pieces(1))
+	h.backUp()
+	h.expect("2-3")
+	if pieces := h.pieces(1); len(pieces) != 1 || pieces[0].Size != want {
+		t.Errorf("the pieces are %v, want one of %d bytes", pieces, want)
+	}
+}
+
+// A log that can't be deleted would keep erased values, so that is reported.
+func TestLastingFailureToTidyIsReported(t *testing.T) {
+	h := withThreeParts(t)
+	h.hook = func(op, _ string, _ int64) error {
+		if op == "delete" {
+			return errors.New("access denied")
+		}
+		return nil
+	}
+	h.expireOldestBackup()
+	h.run(time.Second)
+	if err := h.shipper.TidyFailure(); err != nil {
+		t.Errorf("after one failure: %v", err)
+	}
+	h.run(time.Minute)
+	if err := h.shipper.TidyFailure(); err == nil || !h.report.Untidy {
+		t.Errorf("after a minute: %v, and %+v", err, h.report)
+	}
+	h.hook = nil
+	h.run(time.Minute)
+	h.check(h.shipper.TidyFailure())
+	h.expect("12-31")
+}
+
+// Whichever request is a node's last, no entry is lost, and its successor finishes the work.
+func TestTidyingSurvivesAKill(t *testing.T) {
+	for last := 0; ; last++ {
+		h := newTestHost(t)
+		h.calls(3, 10)
+		h.backUp()
+		h.calls(3, 10)
+		h.backUp()
+		h.calls(3, 10)
+		h.expireOldestBackup()
+		requests := 0
+		h.hook = func(string, string, int64) error {
+			if requests++; requests > last {
+				return errors.New("killed")
+			}
+			return nil
+		}
+		h.run(0)
+		if logged := h.logged(); logged != "2-10" && logged != "5-10" {
+			t.Fatalf("killed after %d requests, the destination has %q", last, logged)
+		}
+		h.hook = nil
+		h.restart()
+		h.run(0)
+		h.expect("5-10")
+		if pieces := h.pieces(1); len(pieces) != 1 {
+			t.Errorf("killed after %d requests, the pieces end up as %v", last, pieces)
+		}
+		if requests <= last {
+			return
+		}
+	}
+}
+
+// One node has cut a piece, but not yet deleted the original. Another, whose listing still has the expired backup, sees
+// the cut as a part of the original. If each deleted the other's piece, none would be left.
+func TestTwoNodesKeepOneCopy(t *testing.T) {
+	h := newTestHost(t)
+	h.calls(3, 10)
+	h.backUp()
+	h.calls(3, 10)
+	h.backUp()
+	other := h.clone()
+	h.shipper.History.Age = 2 * time.Second
+	h.hook = func(op, _ string, _ int64) error {
+		if op == "delete" {
+			other.run(0)
+		}
+		return nil
+	}
+	h.run(0)
+	h.expect("5-7")
+}
+
+// The log up to the oldest backup goes, even from the middle of a frame.
+func TestLogExpiresWithItsBackup(t *testing.T) {
+	h := newTestHost(t)
+	h.apply(10)
+	h.apply(10)
+	_, err := h.tryBackUp(1)
+	h.check(err)
+	h.calls(1, 10)
+	h.expect("2-4")
+	h.expireOldestBackup()
+	h.run(0)
+	h.expect("4-4")
+}
+
+func TestLogStaysIfNoBackupIsListed(t *testing.T) {
+	h := newTestHost(t)
+	h.calls(3, 10)
+	h.expireOldestBackup()
+	h.run(0)
+	if len(h.pieces(1)) != 3 || !h.report.Backup {
+		t.Errorf("the pieces are %v, and the report is %+v", h.pieces(1), h.report)
+	}
+}
+
+// withThreeParts returns a host with backups at the indexes 1, 11 and 21, and ten calls of 1,000 bytes after each.
+func withThreeParts(t *testing.T) *testHost {
+	h := newTestHost(t)
+	h.shipper.WorkBytes = 16 << 10 // no pieces are merged
+	for range 2 {
+		h.calls(10, 1000)
+		h.backUp()
+	}
+	h.calls(10, 1000)
+	return h
+}
+
+func TestHistoryBoundsTheLog(t *testing.T) {
+	for name, c := range map[string]struct {
+		limit func(*backup.Shipper)
+		want  string
+	}{
+		"a large size":   {func(s *backup.Shipper) { s.History.Bytes = 40_000 }, "2-31"},
+		"a smaller size": {func(s *backup.Shipper) { s.History.Bytes = 25_000 }, "12-31"},
+		"a tiny size":    {func(s *backup.Shipper) { s.History.Bytes = 1 }, "22-31"},
+		"an age":         {func(s *backup.Shipper) { s.History.Age = 75 * time.Second }, "12-31"},
+		"a tiny age":     {func(s *backup.Shipper) { s.History.Age = time.Second }, "22-31"},
+		"off":            {func(s *backup.Shipper) { s.Delay = 0 }, "22-31"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := withThreeParts(t)
+			h.restart()
+			c.limit(h.shipper)
+			h.run(0)
+			h.shipper.Heard(h.shipper.Delay == 0, nil)
+			h.run(time.Minute) // the age applies without any call or backup
+			h.expect(c.want)
+			h.backUp()
+			if logged := h.logged(); logged != c.want && logged != "" {
+				t.Errorf("after another backup, the destination has %q", logged)
+			}
+		})
+	}
+}
+
+func TestHistoryOffUploadsNothing(t *testing.T) {
+	h := newTestHost(t)
+	h.shipper.Delay = 0
+	h.shipper.Heard(true, nil)
+	h.calls(3, 10)
+	h.check(h.shipper.Finish(t.Context()))
+	h.expect("")
+}
+
+// limitSpace makes the destination fail like a disk that has the given free space now.
+func (h *testHost) limitSpace(free int64) {
+	used := func() int64 {
+		files, _ := h.store.List(h.Context())
+		return totalSize(files) + totalSize(h.pieces(1))
+	}
+	capacity := used() + free
+	h.hook = func(op, _ string, size int64) error {
+		if op == "put" && used()+size > capacity {
+			return syscall.ENOSPC
+		}
+		return nil
+	}
+}
+
+func TestLogGivesWayToABackup(t *testing.T) {
+	for name, c := range map[string]struct {
+		bytes int
+		fits  bool
+		want  string
+	}{
+		"the oldest part":         {5000, true, "12-31"},
+		"two parts":               {15_000, true, "22-31"},
+		"only if that frees room": {50_000, false, "22-31"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := withThreeParts(t)
+			h.limitSpace(0)
+			if _, err := h.tryBackUp(c.bytes); (err == nil) != c.fits {
+				t.Fatalf("the backup returns %v", err)
+			}
+			h.run(time.Minute) // what was deleted is not uploaded again
+			h.expect(c.want)
+		})
+	}
+}
+
+// The log after the newest backup is smaller than the next backup, but together with the free space it is enough.
+func TestFreeSpaceCountsTowardsABackup(t *testing.T) {
+	h := newTestHost(t)
+	h.calls(10, 1000)
+	h.limitSpace(8000)
+	_, err := h.tryBackUp(15_000)
+	h.check(err)
+	h.calls(1, 10)
+	h.expect("12-12", "gap: memory:// was full")
+	if files, _ := h.line(1).List(t.Context()); len(files) != 2 {
+		t.Errorf("the line has %v, want a marker and a piece", files)
+	}
+}
+
+// If the log after the newest backup has filled the destination, the next backup replaces it.
+func TestFullDestinationRecovers(t *testing.T) {
+	h := withThreeParts(t)
+	h.limitSpace(0)
+	h.calls(5, 1000)
+	h.expect("12-36")
+	h.calls(35, 1000)
+	if logged := h.logged(); !strings.HasPrefix(logged, "22-") || h.report.Behind == "" {
+		t.Fatalf("the destination has %q, and the report is %+v", logged, h.report)
+	}
+	_, err := h.tryBackUp(10_000)
+	h.check(err)
+	h.calls(6, 1000)
+	h.expect("72-77", "gap: memory:// was full")
+	if r := h.report; r.Behind != "" || r.Backup || r.Status.Index != 77 {
+		t.Errorf("afterwards, the report is %+v", r)
+	}
+}
+
+func (h *testHost) corruptPiece(f backup.File) {
+	h.check(h.line(1).Put(h.Context(), f.Name, io.NewSectionReader(strings.NewReader(strings.Repeat("x", int(f.Size))), 0, f.Size)))
+}
+
+func TestLostPiecesAreUploadedAgain(t *testing.T) {
+	h := newTestHost(t)
+	h.calls(9, 3000)
+	pieces := h.pieces(1)
+	for _, i := range []int{0, 5, 8} {
+		h.check(h.line(1).Delete(t.Context(), pieces[i].Name))
+	}
+	h.corruptPiece(pieces[2])
+	h.backUp()
+	h.expect("2-10", "corrupt: ")
+	h.calls(1, 10)
+	h.backUp()
+	h.expect("2-11")
+}
+
+// A quiet cluster neither merges pieces nor takes a backup, but it does check its destination.
+func TestQuietClusterNoticesLostPieces(t *testing.T) {
+	h := newTestHost(t)
+	h.calls(3, 10)
+	poll := func() {
+		h.run(time.Minute)
+		files, _ := h.store.List(t.Context())
+		h.shipper.Listed(files)
+		h.run(0)
+	}
+	var requests []string
+	h.hook = func(op, _ string, _ int64) error {
+		requests = append(requests, op)
+		return nil
+	}
+	poll()
+	if !slices.Equal(requests, []string{"list"}) {
+		t.Errorf("the check of an intact log makes the requests %q", requests)
+	}
+	for _, f := range h.pieces(1) {
+		h.check(h.line(1).Delete(t.Context(), f.Name))
+	}
+	poll()
+	h.expect("2-4")
+}
+
+// A corrupt piece that nothing can replace stays, so that a restore doesn't take the log to end before it.
+func TestLostPieceWithoutAHistoryNeedsABackup(t *testing.T) {
+	h := newTestHost(t)
+	h.calls(3, 10)
+	last := h.pieces(1)[2]
+	h.corruptPiece(last)
+	h = h.clone()
+	h.run(0)
+	h.expect("2-3", "corrupt: ", "gap: ")
+	if pieces := h.pieces(1); pieces[len(pieces)-1] != last || !h.report.Backup {
+		t.Errorf("the pieces are %v, and the report is %+v", pieces, h.report)
+	}
+}
+
+// If a copy of the cluster writes to the same line, either's pieces may be the only record of acknowledged calls.
+func TestPiecesThatDisagreeAreKept(t *testing.T) {
+	h := newTestHost(t)
+	copied := h.clone()
+	copied.term++
+	copied.run(0)
+	h.calls(3, 10)
+	copied.calls(3, 10)
+	h.backUp()
+	if len(h.pieces(1)) != 6 || len(h.alarms) != 1 || !strings.Contains(h.alarms[0], "different calls") {
+		t.Errorf("the pieces are %v, and the alarms %q", h.pieces(1), h.alarms)
+	}
+}
