@@ -45,6 +45,65 @@ func TestClientRefusesMistakes(t *testing.T) {
 	wantRefusal(t, c.ReplaceMember(ctx, learner.ID, voter.ID), "name the member to remove first")
 }
 
+// A watch fails if it would ignore an option, and starts if the option changes nothing.
+func TestWatchRefusesIgnoredOptions(t *testing.T) {
+	c := clientOf(t, startNode(t, syncsh.Config{Addr: "127.0.0.1:0", Expect: 1, Library: []string{"lock"}}))
+	for _, name := range []string{"door", "window"} {
+		if _, err := c.Call(t.Context(), "lock", "try_acquire", name, "ann", 60); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, test := range []struct {
+		options client.WatchOptions
+		refusal string
+	}{
+		{client.WatchOptions{Topic: "acquired", From: 1}, "From requires Resume"},
+		{client.WatchOptions{Topic: "acquired", From: 1, Resume: true}, ""},
+		{client.WatchOptions{Topic: "acquired", From: 1, AfterEvent: 1}, ""},
+		{client.WatchOptions{Topic: "acquired", Resume: true, Signals: true, ChangesOnly: true}, ""},
+		{client.WatchOptions{Topic: "acquired", Path: []any{"held"}}, "Path can't"},
+		{client.WatchOptions{Topic: "acquired", UntilDropped: true}, "UntilDropped can't"},
+		{client.WatchOptions{Topic: client.TopicAll, Signals: true}, "Signals requires"},
+		{client.WatchOptions{Object: "lock", Signals: true}, "Signals requires"},
+		{client.WatchOptions{Object: "lock", AfterEvent: 1}, "AfterEvent requires"},
+		{client.WatchOptions{Object: "lock", Method: "is_acquired", Args: []any{"door"}, ChangesOnly: true}, "ChangesOnly can't"},
+		{client.WatchOptions{Object: "lock", ChangesOnly: true, UntilDropped: true}, "ChangesOnly can't"},
+		{client.WatchOptions{Object: "lock", ChangesOnly: true, From: 1, Resume: true}, "ChangesOnly can't"},
+		{client.WatchOptions{Object: "lock", From: 1, HasValue: true, Heartbeat: time.Second}, ""},
+	} {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		got := errors.New("no update")
+		for _, got = range c.Watch(ctx, test.options) {
+			break
+		}
+		cancel()
+		if test.refusal != "" {
+			wantRefusal(t, got, test.refusal)
+		} else if got != nil {
+			t.Errorf("%+v: got the error %v, want an update", test.options, got)
+		}
+	}
+}
+
+func TestDialRefusesIgnoredLogin(t *testing.T) {
+	n := startNode(t, syncsh.Config{Addr: "127.0.0.1:0", Expect: 1})
+	for _, test := range []struct {
+		config  client.Config
+		refusal string
+	}{
+		{client.Config{KeyFile: "cluster.key", User: "anna"}, "either the key or the login"},
+		{client.Config{KeyFile: "cluster.key", Secret: "s"}, "either the key or the login"},
+		{client.Config{Secret: "s"}, "Secret requires User"},
+	} {
+		test.config.Addrs = []string{n.Addr()}
+		_, err := client.Dial(t.Context(), test.config)
+		wantRefusal(t, err, test.refusal)
+		if code := client.CodeOf(err); code != client.CodeBadArgument {
+			t.Errorf("%s: got the code %v, want %v", test.refusal, code, client.CodeBadArgument)
+		}
+	}
+}
+
 func TestClientWarnings(t *testing.T) {
 	const brokenQueue = `local Q = object "jobs"
 function Q.replicated:reserve(seconds) return {id = 1, receipt = 1, tries = 1, value = 1} end`
@@ -53,21 +112,16 @@ function Q.replicated:reserve(seconds) return {id = 1, receipt = 1, tries = 1, v
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	var got []string
-	c, err := client.Dial(ctx, client.Config{Addrs: []string{n.Addr()}, Secret: "s", Timeout: time.Minute, OnWarning: func(text string) { got = append(got, text) }})
+	c, err := client.Dial(ctx, client.Config{Addrs: []string{n.Addr()}, Timeout: time.Minute, OnWarning: func(text string) { got = append(got, text) }})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	for range 2 { // each is reported once
-		c.Watch(ctx, client.WatchOptions{Topic: "t", From: 1, Path: []any{"a"}})
-		c.Watch(ctx, client.WatchOptions{Object: "counter", AfterEvent: 1})
-		c.Watch(ctx, client.WatchOptions{Topic: "t", From: 1, Resume: true, Signals: true})
-	}
 	c.Consume(ctx, "jobs", client.ConsumeOptions{}, func(context.Context, client.Job) error {
 		stop()
 		return client.RetryAfter(48*time.Hour, errors.New("later"))
 	})
-	want := []string{"Secret is ignored", "Path is ignored", "From is ignored", "AfterEvent is ignored", "limited to 24h", "jobs:fail failed"}
+	want := []string{"limited to 24h", "jobs:fail failed"}
 	if len(got) != len(want) {
 		t.Fatalf("got the warnings %q, want %q", got, want)
 	}

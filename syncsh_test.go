@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -216,6 +217,25 @@ func TestBackups(t *testing.T) {
 	}
 }
 
+// An embedded node uploads its calls, unless it keeps no history.
+func TestCallsAreBackedUp(t *testing.T) {
+	for _, noHistory := range []bool{false, true} {
+		to := t.TempDir()
+		n := startNode(t, syncsh.Config{Library: []string{"counter"}, BackupTo: to, BackupDelay: 100 * time.Millisecond, NoHistory: noHistory})
+		c := clientOf(t, n)
+		awaitStatus(t, c, func(s *client.NodeStatus) bool { return s.Backup != nil && s.Backup.Verified })
+		if _, err := c.Call(t.Context(), "counter", "inc"); err != nil {
+			t.Fatal(err)
+		}
+		if err := n.Shutdown(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		if pieces, _ := filepath.Glob(filepath.Join(to, "log-*", "*.log")); (len(pieces) == 0) != noHistory {
+			t.Errorf("with NoHistory %v, the pieces are %q", noHistory, pieces)
+		}
+	}
+}
+
 func TestLintWarningsAreReported(t *testing.T) {
 	const source = "local V = object('vault', {strict = false})\n---@private\nfunction V.replicated:wipe() end"
 	var log strings.Builder
@@ -249,6 +269,7 @@ func TestErrorsNameFields(t *testing.T) {
 		"Config.BackupTo: the backup destination": {BackupTo: "nas:/backups"},
 		"Config.BackupTo: S3 support is not":      {BackupTo: "s3://backups"},
 		"Config.BackupTo: scheduled":              {BackupKeep: 3},
+		"Config.BackupDelay":                      {BackupTo: "backups", BackupDelay: time.Millisecond},
 		"Config.BackupEvery":                      {BackupTo: "backups", BackupEvery: time.Millisecond},
 		"Config.Memory":                           {Memory: -1},
 		"Config.Scripts: can't read its root":     {Scripts: os.DirFS("missing")},

@@ -49,7 +49,7 @@ func (c *Collector) Arrive(arrived []Call, req *wire.Request, now time.Duration)
 	if names == nil {
 		return arrived
 	}
-	call := Call{id: req.ID, began: now, acting: req.As, count: c.clients.find(names)}
+	call := Call{id: req.ID, began: now, acting: req.As, count: c.clients.find(names), Replicated: req.Op == wire.OpPropose}
 	switch {
 	case call.count != nil:
 	case len(names) > NamesMax:

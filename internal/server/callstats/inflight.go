@@ -16,6 +16,17 @@ type Call struct {
 	count  *counter // nil if the method has no counter yet
 	names  string   // the encoded names, if count is nil
 	acting string
+	// Replicated is set for a call, as opposed to a query.
+	Replicated bool
+}
+
+// Target returns what is called, and the name that the client acts for.
+func (c *Call) Target() (object, method, acting string) {
+	if c.count != nil {
+		return c.count.object, c.count.method, c.acting
+	}
+	object, method = SplitNames([]byte(c.names))
+	return object, method, c.acting
 }
 
 // InFlight holds a connection's open calls, indexed by request id modulo timedMax. It has only

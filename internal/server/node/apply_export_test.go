@@ -13,3 +13,6 @@ func (c *Config) BeforeDryRuns(f func()) {
 
 // DuringScans makes the applier call a function whenever a scan for a schema advances.
 func (c *Config) DuringScans(f func()) { c.onScan = f }
+
+// SupportMachineVersion makes the node report an earlier release's machine version to the leader.
+func (c *Config) SupportMachineVersion(version int) { c.machineVersion = version }

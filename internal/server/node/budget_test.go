@@ -52,7 +52,7 @@ func fillRows(t *testing.T, cl *client.Client, n int) {
 func TestLimitsSumToLessThanTheMemory(t *testing.T) {
 	for _, memory := range []int64{512 << 20, 2 << 30, 64 << 30} {
 		for _, data := range []string{"", t.TempDir()} {
-			n, _ := startTallyNode(t, Config{Memory: memory, Data: data})
+			n, _ := startTallyNode(t, Config{Memory: memory, Data: data, UploadsLog: memory < 64<<30})
 			awaitQuota(t, n)
 			sum := n.machine.Load().CallBytes
 			onLoop(n, func(l *loop) {
@@ -76,6 +76,19 @@ func TestLimitsSumToLessThanTheMemory(t *testing.T) {
 				t.Errorf("data %q: the limits take %d of %d bytes", data, sum, memory)
 			}
 		}
+	}
+}
+
+// The uploads take their memory from the log's share, so the limits add up to no more than without them.
+func TestUploadsTakeFromTheLog(t *testing.T) {
+	plain, _ := startTallyNode(t, Config{Memory: 512 << 20})
+	n, _ := startTallyNode(t, Config{Memory: 512 << 20, UploadsLog: true})
+	log, uploads := holderUsage(n, "log"), holderUsage(n, "backup")
+	if want := holderUsage(plain, "log").Limit; log.Limit+uploads.Limit != want || uploads.Limit != n.Recent().Limit()+n.UploadBytes() {
+		t.Errorf("the log has %d bytes and the uploads %d, want %d together", log.Limit, uploads.Limit, want)
+	}
+	if uploads.Bytes == 0 || plain.Recent().BytesAfter(0) != 0 {
+		t.Errorf("the buffer has %d bytes with uploads, and %d without", uploads.Bytes, plain.Recent().BytesAfter(0))
 	}
 }
 

@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"errors"
 	"log/slog"
 	"strings"
 	"sync/atomic"
@@ -77,7 +78,11 @@ func TestHighCallBytesCausesAWarning(t *testing.T) {
 		})
 		admin := c.Dial(client.Config{})
 		for callBytes, want := range map[float64]bool{memory / 16: false, memory/16 + 1: true} {
-			if err := admin.SetSetting(t.Context(), "call_bytes", callBytes); err != nil {
+			err := errors.Join(
+				admin.SetSetting(t.Context(), "state_bytes", memory/2), // raises the default of call_bytes, which is always allowed
+				admin.SetSetting(t.Context(), "call_bytes", callBytes),
+				admin.SetSetting(t.Context(), "state_bytes", 0))
+			if err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(6 * time.Second)

@@ -70,7 +70,7 @@ function W.query:query() return (select(2, caller())) end`)
 		}
 		for _, want := range []string{
 			`what=user user="" as=otto from=`, `target="permit app: call:who"`, `what=status user=app as=shop:ben from=`,
-			`user=app as=shop:ben op=watch outcome=denied needs=as`,
+			`user=app as=shop:ben op=watch target=who outcome=denied needs=as`,
 		} {
 			if !strings.Contains(log.String(), want) {
 				t.Errorf("the log lacks %s", want)
@@ -96,7 +96,7 @@ func TestProbingWatchIsNotLogged(t *testing.T) {
 			t.Errorf("a watch of %s: got %v, want denied", object, err)
 		}
 	}
-	if got := strings.Count(log.String(), "op=watch outcome=denied"); got != 1 {
+	if got := strings.Count(log.String(), "op=watch target="); got != 1 {
 		t.Errorf("got %d lines about a denied watch, want one for the ledger", got)
 	}
 }

@@ -30,7 +30,7 @@ type audited struct {
 // limit, unless the request is of a kind that applications may send as often as calls.
 func (c *clientConn) audit(req *wire.Request) replica.Replier {
 	n := c.node
-	a := &audited{Replier: c, log: n.log, successLog: n.log, attrs: c.auditAttrs(req)}
+	a := &audited{Replier: unaudited{c}, log: n.log, successLog: n.log, attrs: c.auditAttrs(req)}
 	if kind := what(req); kind != "create" && kind != "drop" && kind != "exec" {
 		a.successLog = n.cfg.Logger.With("node", n.cfg.Name)
 	}

@@ -28,11 +28,6 @@ type rawClient struct {
 
 func rawDial(t *testing.T, n *Node) *rawClient {
 	t.Helper()
-	return rawDialWith(t, n, wire.AppendHello(nil, "raw"))
-}
-
-func rawDialWith(t *testing.T, n *Node, hello []byte) *rawClient {
-	t.Helper()
 	conn, err := n.Dial(context.Background())
 	if err != nil {
 		t.Fatal(err)
@@ -41,7 +36,7 @@ func rawDialWith(t *testing.T, n *Node, hello []byte) *rawClient {
 	conn.SetDeadline(time.Now().Add(patience)) // the error is ignored, because later I/O would fail too
 	c := &rawClient{t, conn, wire.NewReader(conn, wire.FrameBytesMax)}
 	b, mark := wire.BeginFrame(wire.AppendPreamble(nil, wire.RoleClient))
-	if _, err := conn.Write(wire.EndFrame(append(b, hello...), mark)); err != nil {
+	if _, err := conn.Write(wire.EndFrame(wire.AppendHello(b, "raw"), mark)); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := c.r.Next(); err != nil {

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"bytes"
 	"errors"
 	"net"
 	"runtime"
@@ -110,23 +109,4 @@ func TestElectionTimeoutSetting(t *testing.T) {
 			t.Errorf("setting %v at a round trip of 300 ms: %d ms, want %d", set, ms, want)
 		}
 	}
-}
-
-// A leader of release 0.16 would close the connection on a deploy with codes to ignore.
-func TestOlderPeerGetsNoCodesToIgnore(t *testing.T) {
-	memnet.Test(t, func(t *testing.T) {
-		n := startNode(t, Config{Name: "n1", Addr: memnet.Addrs(t, 1)[0], Expect: 1})
-		await(t, n)
-		for version, want := range map[int]string{wire.IgnoreSince - 1: "", wire.IgnoreSince: "no-migrate"} {
-			channel := peerChannel{peer: &peer{node: n}, out: newOutbox(), version: version}
-			channel.send(wire.PeerMessage{Forward: &wire.Request{Op: wire.OpDeploy, Ignore: "no-migrate"}})
-			frame, err := wire.NewReader(bytes.NewReader(channel.out.buf), wire.FrameBytesMax).Next()
-			if err != nil {
-				t.Fatal(err)
-			}
-			if m, err := wire.DecodePeer(frame); err != nil || m.Forward.Ignore != want {
-				t.Errorf("protocol %d: got %+v and the error %v", version, m.Forward, err)
-			}
-		}
-	})
 }

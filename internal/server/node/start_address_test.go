@@ -265,7 +265,7 @@ func TestCorrectedNodeStarts(t *testing.T) {
 }
 
 // The first node of a new cluster gets the address of another cluster's dead member. With one key for
-// both, it joins that cluster and takes its peers along. Separate keys keep the clusters apart.
+// both, the new cluster waits. With separate keys, it bootstraps.
 func TestOwnKeyKeepsClustersApart(t *testing.T) {
 	for name, shared := range map[string]bool{"separate keys": false, "one key": true} {
 		memnet.Run(t, name, func(t *testing.T) {
@@ -294,9 +294,13 @@ func TestOwnKeyKeepsClustersApart(t *testing.T) {
 				time.Sleep(8 * time.Second)
 			}
 			for _, s := range blog {
-				await(t, s.Node)
-				if joined := s.Cluster() == shop[0].Cluster(); joined != shared {
-					t.Errorf("%s has joined the other cluster: %v, want %v", s.Name(), joined, shared)
+				if shared {
+					awaitReason(t, s.Node, strangerWords)
+				} else {
+					await(t, s.Node)
+				}
+				if s.Cluster() == shop[0].Cluster() {
+					t.Errorf("%s has joined the other cluster", s.Name())
 				}
 			}
 		})

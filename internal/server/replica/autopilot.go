@@ -31,12 +31,12 @@ type roster struct {
 	voters      int // target number of voters
 	deadAfterMs int64
 	upgrading   bool // the leader supports a newer machine version than the active one
-	members     []standing
+	members     []memberCondition
 }
 
-// standing records how long a member has been in each condition. A duration is 0 if the
+// A memberCondition records how long a member has been in each condition. A duration is 0 if the
 // condition does not currently hold.
-type standing struct {
+type memberCondition struct {
 	raft.Member
 	priority  int
 	healthyMs int64 // responding, caught up and without a fault
@@ -47,7 +47,7 @@ type standing struct {
 // nextChange returns the change to make now and its description. The description is empty
 // if there is nothing to do.
 func nextChange(r roster) (raft.ConfigChange, string) {
-	var voters, learners []standing
+	var voters, learners []memberCondition
 	for _, m := range r.members {
 		switch m.Role {
 		case raft.Voter:
@@ -67,7 +67,7 @@ func nextChange(r roster) (raft.ConfigChange, string) {
 
 	if stable := stableLearners(learners); len(stable) > 0 {
 		best := stable[0]
-		dead := slices.MaxFunc(voters, func(a, b standing) int { return cmp.Compare(a.downMs, b.downMs) })
+		dead := slices.MaxFunc(voters, func(a, b memberCondition) int { return cmp.Compare(a.downMs, b.downMs) })
 		if dead.downMs >= r.deadAfterMs {
 			return raft.ConfigChange{Demote: []raft.ID{dead.ID}, Promote: []raft.ID{best.ID}},
 				fmt.Sprintf("demoting %s, which has been down for %d s, and promoting %s", dead.Name, dead.downMs/1000, best.Name)
@@ -82,7 +82,7 @@ func nextChange(r roster) (raft.ConfigChange, string) {
 
 	for _, l := range learners {
 		// Remove a demoted voter that is still down once a healthy node has taken its name.
-		replaces := func(m standing) bool { return m.Name == l.Name && m.Name != "" && m.healthyMs >= replaceAfterMs }
+		replaces := func(m memberCondition) bool { return m.Name == l.Name && m.Name != "" && m.healthyMs >= replaceAfterMs }
 		if l.demotedMs > 0 && l.downMs >= replaceAfterMs && slices.ContainsFunc(r.members, replaces) {
 			return raft.ConfigChange{Remove: []raft.ID{l.ID}}, fmt.Sprintf("removing %s (%v) because a new node has taken its name", l.Name, l.ID)
 		}
@@ -102,7 +102,7 @@ func nextChange(r roster) (raft.ConfigChange, string) {
 
 // longestDown returns the observer that has been down longest, provided that it has been
 // down for at least leastMs.
-func longestDown(members []standing, leastMs int64) (observer standing, ok bool) {
+func longestDown(members []memberCondition, leastMs int64) (observer memberCondition, ok bool) {
 	for _, m := range members {
 		if m.Role == raft.Observer && m.downMs >= leastMs && m.downMs > observer.downMs {
 			observer, ok = m, true
@@ -112,9 +112,9 @@ func longestDown(members []standing, leastMs int64) (observer standing, ok bool)
 }
 
 // stableLearners returns the learners that may be promoted, the best one first.
-func stableLearners(learners []standing) []standing {
-	stable := slices.DeleteFunc(slices.Clone(learners), func(l standing) bool { return l.healthyMs < stableAfterMs })
-	slices.SortStableFunc(stable, func(a, b standing) int {
+func stableLearners(learners []memberCondition) []memberCondition {
+	stable := slices.DeleteFunc(slices.Clone(learners), func(l memberCondition) bool { return l.healthyMs < stableAfterMs })
+	slices.SortStableFunc(stable, func(a, b memberCondition) int {
 		return cmp.Or(cmp.Compare(b.priority, a.priority), cmp.Compare(b.healthyMs, a.healthyMs))
 	})
 	return stable

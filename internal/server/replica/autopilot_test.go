@@ -17,43 +17,43 @@ import (
 
 func TestNextChange(t *testing.T) {
 	const minute = 60_000
-	up := func(name string, role raft.Role) standing {
-		return standing{Member: raft.Member{Name: name, Role: role}, healthyMs: minute}
+	up := func(name string, role raft.Role) memberCondition {
+		return memberCondition{Member: raft.Member{Name: name, Role: role}, healthyMs: minute}
 	}
-	down := func(name string, role raft.Role, ms int64) standing {
-		return standing{Member: raft.Member{Name: name, Role: role}, downMs: ms}
+	down := func(name string, role raft.Role, ms int64) memberCondition {
+		return memberCondition{Member: raft.Member{Name: name, Role: role}, downMs: ms}
 	}
-	with := func(s standing, change func(*standing)) standing { change(&s); return s }
+	with := func(s memberCondition, change func(*memberCondition)) memberCondition { change(&s); return s }
 	a, b, c, spare := up("a", raft.Voter), up("b", raft.Voter), up("c", raft.Voter), up("d", raft.Learner)
-	dead, fresh := down("c", raft.Voter, 5*minute), func(s *standing) { s.healthyMs = replaceAfterMs }
-	demoted := func(ms int64) func(*standing) { return func(s *standing) { s.demotedMs = ms } }
+	dead, fresh := down("c", raft.Voter, 5*minute), func(s *memberCondition) { s.healthyMs = replaceAfterMs }
+	demoted := func(ms int64) func(*memberCondition) { return func(s *memberCondition) { s.demotedMs = ms } }
 	for _, c := range []struct {
 		name         string
 		targetVoters int
-		members      []standing // each member's role and health; the ids are 1, 2, ... in this order
-		want         string     // three lists of ids: the members to promote, to demote and to remove
+		members      []memberCondition // each member's role and health; the ids are 1, 2, ... in this order
+		want         string            // three lists of ids: the members to promote, to demote and to remove
 	}{
-		{"a spare stays a learner", 3, []standing{a, b, c, spare}, "[] [] []"},
-		{"a namesake replaces a voter", 3, []standing{a, b, down("c", raft.Voter, 600), with(up("c", raft.Learner), fresh)}, "[4] [] [3]"},
-		{"before any spare", 3, []standing{a, b, dead, spare, up("c", raft.Learner)}, "[5] [] [3]"},
-		{"not one that is up", 3, []standing{a, b, c, up("c", raft.Learner)}, "[] [] []"},
-		{"not before it has caught up", 3, []standing{a, b, dead, down("c", raft.Learner, 0)}, "[] [] []"},
-		{"never an observer", 5, []standing{a, b, dead, up("c", raft.Observer), up("e", raft.Observer)}, "[] [] []"},
-		{"a dead voter swaps", 3, []standing{a, b, dead, spare}, "[4] [3] []"},
-		{"not early", 3, []standing{a, b, down("c", raft.Voter, 5*minute-1), spare}, "[] [] []"},
-		{"not with an unstable learner", 3, []standing{a, b, dead, with(spare, fresh)}, "[] [] []"},
-		{"with the highest priority", 3, []standing{a, b, dead, spare, with(up("e", raft.Learner), func(s *standing) { s.priority = 1 })}, "[5] [3] []"},
-		{"without a learner it stays", 3, []standing{a, b, down("c", raft.Voter, 2*removeAfterMs)}, "[] [] []"},
-		{"one does not grow to two on the way to three", 3, []standing{a, spare}, "[] [] []"},
-		{"unless the third is ready", 3, []standing{a, spare, up("e", raft.Learner)}, "[2] [] []"},
-		{"or two is the target", 2, []standing{a, spare}, "[2] [] []"},
-		{"two grow to three on the way to five", 5, []standing{a, b, spare}, "[3] [] []"},
-		{"a lower target demotes nobody", 1, []standing{a, b, c}, "[] [] []"},
-		{"a demoted voter is removed", 3, []standing{a, b, c, with(down("d", raft.Learner, 5*minute), demoted(removeAfterMs))}, "[] [] [4]"},
-		{"not early", 3, []standing{a, b, c, with(down("d", raft.Learner, 5*minute), demoted(removeAfterMs-1))}, "[] [] []"},
-		{"not just after an outage", 3, []standing{a, b, c, with(down("d", raft.Learner, minute), demoted(removeAfterMs))}, "[] [] []"},
-		{"at once if its name is taken", 3, []standing{a, b, c, with(down("d", raft.Learner, minute), demoted(1)), spare}, "[] [] [4]"},
-		{"and no other learner", 3, []standing{a, b, c, down("d", raft.Learner, 2*removeAfterMs)}, "[] [] []"},
+		{"a spare stays a learner", 3, []memberCondition{a, b, c, spare}, "[] [] []"},
+		{"a namesake replaces a voter", 3, []memberCondition{a, b, down("c", raft.Voter, 600), with(up("c", raft.Learner), fresh)}, "[4] [] [3]"},
+		{"before any spare", 3, []memberCondition{a, b, dead, spare, up("c", raft.Learner)}, "[5] [] [3]"},
+		{"not one that is up", 3, []memberCondition{a, b, c, up("c", raft.Learner)}, "[] [] []"},
+		{"not before it has caught up", 3, []memberCondition{a, b, dead, down("c", raft.Learner, 0)}, "[] [] []"},
+		{"never an observer", 5, []memberCondition{a, b, dead, up("c", raft.Observer), up("e", raft.Observer)}, "[] [] []"},
+		{"a dead voter swaps", 3, []memberCondition{a, b, dead, spare}, "[4] [3] []"},
+		{"not early", 3, []memberCondition{a, b, down("c", raft.Voter, 5*minute-1), spare}, "[] [] []"},
+		{"not with an unstable learner", 3, []memberCondition{a, b, dead, with(spare, fresh)}, "[] [] []"},
+		{"with the highest priority", 3, []memberCondition{a, b, dead, spare, with(up("e", raft.Learner), func(s *memberCondition) { s.priority = 1 })}, "[5] [3] []"},
+		{"without a learner it stays", 3, []memberCondition{a, b, down("c", raft.Voter, 2*removeAfterMs)}, "[] [] []"},
+		{"one does not grow to two on the way to three", 3, []memberCondition{a, spare}, "[] [] []"},
+		{"unless the third is ready", 3, []memberCondition{a, spare, up("e", raft.Learner)}, "[2] [] []"},
+		{"or two is the target", 2, []memberCondition{a, spare}, "[2] [] []"},
+		{"two grow to three on the way to five", 5, []memberCondition{a, b, spare}, "[3] [] []"},
+		{"a lower target demotes nobody", 1, []memberCondition{a, b, c}, "[] [] []"},
+		{"a demoted voter is removed", 3, []memberCondition{a, b, c, with(down("d", raft.Learner, 5*minute), demoted(removeAfterMs))}, "[] [] [4]"},
+		{"not early", 3, []memberCondition{a, b, c, with(down("d", raft.Learner, 5*minute), demoted(removeAfterMs-1))}, "[] [] []"},
+		{"not just after an outage", 3, []memberCondition{a, b, c, with(down("d", raft.Learner, minute), demoted(removeAfterMs))}, "[] [] []"},
+		{"at once if its name is taken", 3, []memberCondition{a, b, c, with(down("d", raft.Learner, minute), demoted(1)), spare}, "[] [] [4]"},
+		{"and no other learner", 3, []memberCondition{a, b, c, down("d", raft.Learner, 2*removeAfterMs)}, "[] [] []"},
 	} {
 		for i := range c.members {
 			c.members[i].ID = raft.ID(i + 1)
@@ -83,9 +83,9 @@ func TestNextChangeNeverHarms(t *testing.T) {
 	}
 	rng, changes := rand.New(rand.NewPCG(1, 2)), 0
 	for range 5000 {
-		r := roster{voters: 1 + rng.IntN(7), deadAfterMs: 5000, members: []standing{{Member: raft.Member{ID: 1, Role: raft.Voter}}}}
+		r := roster{voters: 1 + rng.IntN(7), deadAfterMs: 5000, members: []memberCondition{{Member: raft.Member{ID: 1, Role: raft.Voter}}}}
 		for i := range rng.IntN(9) {
-			m := standing{Member: raft.Member{ID: raft.ID(i + 2), Role: raft.Voter + raft.Role(rng.IntN(3)), Name: fmt.Sprint(rng.IntN(8))}}
+			m := memberCondition{Member: raft.Member{ID: raft.ID(i + 2), Role: raft.Voter + raft.Role(rng.IntN(3)), Name: fmt.Sprint(rng.IntN(8))}}
 			ms := rng.Int64N(10_000)
 			if rng.IntN(3) == 0 {
 				m.downMs, m.demotedMs = ms, rng.Int64N(2*removeAfterMs)

@@ -138,7 +138,7 @@ func TestMembershipChangeBeforeTheJump(t *testing.T) {
 	o.deliverClockReport(2, o.now)
 
 	var lags []int64
-	for _, e := range o.r.raft.Behind(o.r.emitted) {
+	for _, e := range o.r.raft.EntriesAfter(o.r.emitted) {
 		if ms, ok := timestampOf(e); ok {
 			lags = append(lags, o.now-ms)
 		}
@@ -283,7 +283,7 @@ func TestMajoritySlowsTheLogClock(t *testing.T) {
 	c.member(3).clockSkewMs = skewMs
 	c.logClockErrorMs()
 	c.tickN(60 * ticksPerSecond)
-	if ahead := c.logClockErrorMs(); !agree(ahead, skewMs) {
+	if ahead := c.logClockErrorMs(); !clocksAgree(ahead, skewMs) {
 		t.Errorf("the log clock is %d ms ahead, want about %d", ahead, skewMs)
 	}
 }

@@ -205,8 +205,8 @@ func (r *Replica) runsOf(calls []proposal) (runs []Run) {
 	return runs
 }
 
-// measured updates the estimates from finished runs, and releases their charges.
-func (r *Replica) measured(runs []Run) {
+// recordRuns updates the estimates from finished runs, and releases their charges.
+func (r *Replica) recordRuns(runs []Run) {
 	for _, run := range runs {
 		if run.term != r.wasTerm || r.wasState != raft.Leader {
 			continue // the run was charged in an earlier term of leadership

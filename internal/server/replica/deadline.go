@@ -28,10 +28,10 @@ const tooMuchWork = "the leader has more work than it can finish in time; nothin
 // deferred reports whether c only keeps a place for a retry. It then has no ticket or payload.
 func (c *queuedCall) deferred() bool { return c.retryBy != 0 }
 
-// late reports whether the response to a queued call would probably miss its deadline, if the
+// isLate reports whether the response to a queued call would probably miss its deadline, if the
 // applier needs workNs to finish the call. The margin is limited to a part of the call's timeout,
 // so that a short timeout or a long call still has a chance.
-func (r *Replica) late(q *clientQueue, c *queuedCall, workNs int64) bool {
+func (r *Replica) isLate(q *clientQueue, c *queuedCall, workNs int64) bool {
 	deadline, commitMs := c.ticket.Deadline, r.admission.commitMs
 	if c.final && deadline <= q.cutoff {
 		return true
@@ -42,8 +42,8 @@ func (r *Replica) late(q *clientQueue, c *queuedCall, workNs int64) bool {
 	if deadline-r.Clock() > max(margin, 3*commitMs/2) {
 		return false
 	}
-	// The lines of an HTTP batch arrive with nearly the same deadline. The rest of the batch must
-	// be rejected too, or it would run before the retry of this line.
+	// The lines of an HTTP batch arrive with nearly the same deadline. The rest of the batch must be
+	// rejected too, or those lines would run before the retry of this line.
 	q.cutoff = max(q.cutoff, deadline+min(expireEveryMs, timeout/10))
 	return true
 }
@@ -58,7 +58,7 @@ func (r *Replica) expireQueued() {
 			return c.deferred() && c.retryBy <= r.Clock()
 		case ok && client.Gone():
 			return true
-		case !r.late(q, c, 0):
+		case !r.isLate(q, c, 0):
 			return false
 		case c.final || c.serial == 0:
 			return true
@@ -76,7 +76,7 @@ func (r *Replica) expireQueued() {
 	}
 }
 
-// pause sets aside a queue whose first call is deferred. The caller has taken it out of the turns.
+// pause sets aside a queue whose first call is deferred. The caller has removed the queue from a.turns.
 func (a *admission) pause(q *clientQueue) {
 	q.paused, a.paused = true, append(a.paused, q)
 	a.resume(q)
@@ -88,7 +88,7 @@ func (a *admission) resume(q *clientQueue) {
 		return
 	}
 	for len(q.calls) > 0 && q.calls[0].deferred() {
-		retried := len(q.calls) > 1 && q.calls[1].serial == q.calls[0].serial // before the attempt was deferred
+		retried := len(q.calls) > 1 && q.calls[1].serial == q.calls[0].serial // the retry arrived before the attempt was deferred
 		if !retried && q.calls[0].serial > q.acked {
 			return
 		}
@@ -97,6 +97,6 @@ func (a *admission) resume(q *clientQueue) {
 	q.paused = false
 	a.paused = slices.DeleteFunc(a.paused, func(other *clientQueue) bool { return other == q })
 	if len(q.calls) > 0 {
-		a.turns[express] = append(a.turns[express], q) // admitQueued moves it if its next call is expensive
+		a.turns[express] = append(a.turns[express], q) // admitQueued moves the queue if its next call is expensive
 	}
 }

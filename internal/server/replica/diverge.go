@@ -48,13 +48,13 @@ type Consistency struct {
 
 // digestCheck is one comparison of the members' digests at an index.
 type digestCheck struct {
-	index     raft.Index
-	own       [16]byte
-	known     bool // this member's digest is known
-	asked     bool // this member's digest was requested from the applier
-	requested bool // the leader has requested this member's digest
-	heard     []digestVote
-	age       int // in rounds of digestTicks
+	index        raft.Index
+	own          [16]byte
+	known        bool // this member's digest is known
+	askedApplier bool // this member's digest was requested from the applier
+	leaderAsked  bool // the leader has requested this member's digest
+	heard        []digestVote
+	age          int // time since the check was created, in rounds of digestTicks
 }
 
 type digestVote struct {
@@ -72,7 +72,7 @@ type consistency struct {
 	last       Divergence
 	count      uint64
 	agreeing   []raft.ID // voters that had the majority's digest
-	askIn      int       // ticks until the next comparison
+	compareIn  int       // ticks until the next comparison
 	transferIn int       // ticks until the next leadership transfer attempt
 	transfers  int       // transfer attempts so far
 }
@@ -83,9 +83,9 @@ func (r *Replica) Consistency() Consistency {
 	return Consistency{Agreed: c.agreed, Restored: c.restored, Diverged: c.diverged, Undecided: c.split != 0, Count: c.count, Last: c.last}
 }
 
-// check finds or creates the comparison at index i. It returns nil if i is too old, or if
+// checkAt finds or creates the comparison at index i. It returns nil if i is too old, or if
 // the list is full and i is beyond every index in it.
-func (r *Replica) check(i raft.Index) *digestCheck {
+func (r *Replica) checkAt(i raft.Index) *digestCheck {
 	c := &r.consistency
 	k, found := slices.BinarySearchFunc(c.checks, i, func(x digestCheck, i raft.Index) int { return cmp.Compare(x.index, i) })
 	switch {
@@ -116,35 +116,35 @@ func (r *Replica) tickDigests() {
 	if c.diverged {
 		r.tickDiverged()
 	}
-	if c.askIn--; c.askIn > 0 {
+	if c.compareIn--; c.compareIn > 0 {
 		return
 	}
-	c.askIn = digestTicks
+	c.compareIn = digestTicks
 	for i := range c.checks {
 		x := &c.checks[i]
 		if x.age++; x.age >= 2 { // members that have not responded by now are presumed down
-			r.undecided(x)
+			r.noteIfUndecided(x)
 		}
 	}
 	if !r.IsLeader() || r.applied.Index == 0 {
 		return
 	}
-	if x := r.check(r.applied.Index); x != nil {
+	if x := r.checkAt(r.applied.Index); x != nil {
 		x.own, x.known = r.applied.Digest, true
-		r.tellDigest(x)
-		r.judge(x)
+		r.broadcastDigest(x)
+		r.judgeOwnDigest(x)
 	}
 }
 
 func (r *Replica) stepDigest(from raft.ID, d *wire.Digest) {
 	fromLeader := from == r.Leader()
 	if fromLeader {
-		r.leaderAt = d.Index
+		r.leaderApplied = d.Index
 	}
 	if d.Index+digestsKept < r.applied.Index {
 		return // the sender is lagging too far
 	}
-	x := r.check(d.Index)
+	x := r.checkAt(d.Index)
 	if x == nil {
 		return
 	}
@@ -155,51 +155,51 @@ func (r *Replica) stepDigest(from raft.ID, d *wire.Digest) {
 		x.heard = slices.Insert(x.heard, k, digestVote{from, d.Sum})
 	}
 	if fromLeader {
-		x.requested = true
+		x.leaderAsked = true
 		if x.known {
-			r.tellDigest(x)
+			r.broadcastDigest(x)
 		}
-		r.lookUp(x)
+		r.requestOwnDigest(x)
 	}
-	r.judge(x)
+	r.judgeOwnDigest(x)
 }
 
-// lookUp requests the local digest, once the applier has been given the entry at x.index.
-func (r *Replica) lookUp(x *digestCheck) {
-	if x.requested && !x.known && !x.asked && x.index <= r.emitted {
-		x.asked = true
+// requestOwnDigest requests the local digest, once the applier has been given the entry at x.index.
+func (r *Replica) requestOwnDigest(x *digestCheck) {
+	if x.leaderAsked && !x.known && !x.askedApplier && x.index <= r.emitted {
+		x.askedApplier = true
 		r.out.Work = append(r.out.Work, Work{Kind: WorkDigest, Meta: raft.SnapshotMeta{Index: x.index}})
 	}
 }
 
-func (r *Replica) lookUpDigests() {
+func (r *Replica) requestOwnDigests() {
 	for i := range r.consistency.checks {
-		r.lookUp(&r.consistency.checks[i])
+		r.requestOwnDigest(&r.consistency.checks[i])
 	}
 }
 
-// digestsDone records this member's own digests, as reported by the applier.
-func (r *Replica) digestsDone(own []Digest) {
+// recordOwnDigests records this member's own digests, as reported by the applier.
+func (r *Replica) recordOwnDigests(own []Digest) {
 	for _, d := range own {
-		x := r.check(d.Index)
+		x := r.checkAt(d.Index)
 		if x == nil {
 			continue
 		}
-		x.asked = false
+		x.askedApplier = false
 		if !d.Found {
-			x.requested = false
+			x.leaderAsked = false
 			continue
 		}
 		x.own, x.known = d.Sum, true
-		r.tellDigest(x)
-		r.judge(x)
+		r.broadcastDigest(x)
+		r.judgeOwnDigest(x)
 	}
 }
 
-// tellDigest broadcasts this member's digest, if it is a voter.
-func (r *Replica) tellDigest(x *digestCheck) {
+// broadcastDigest broadcasts this member's digest, if it is a voter.
+func (r *Replica) broadcastDigest(x *digestCheck) {
 	config := r.raft.Configuration()
-	if !votes(config, r.cfg.Self.ID) {
+	if !isVoter(config, r.cfg.Self.ID) {
 		return
 	}
 	for _, m := range config.Members {
@@ -209,37 +209,37 @@ func (r *Replica) tellDigest(x *digestCheck) {
 	}
 }
 
-func votes(c raft.Configuration, id raft.ID) bool {
+func isVoter(c raft.Configuration, id raft.ID) bool {
 	m, ok := c.Member(id)
 	return (ok && m.Role == raft.Voter) || slices.Contains(c.Outgoing, id)
 }
 
-// has reports whether the given voter's digest in x equals sum.
-func (r *Replica) has(x *digestCheck, id raft.ID, sum [16]byte) bool {
+// hasDigest reports whether the given voter's digest in x equals sum.
+func (r *Replica) hasDigest(x *digestCheck, id raft.ID, sum [16]byte) bool {
 	if id == r.cfg.Self.ID {
 		return x.known && x.own == sum
 	}
 	return slices.Contains(x.heard, digestVote{id, sum})
 }
 
-// majority returns the digest shared by a majority of the voters, if any.
-func (r *Replica) majority(x *digestCheck) (sum [16]byte, ok bool) {
+// majorityDigest returns the digest shared by a majority of the voters, if any.
+func (r *Replica) majorityDigest(x *digestCheck) (sum [16]byte, ok bool) {
 	config := r.raft.Configuration()
 	for _, v := range append([]digestVote{{r.cfg.Self.ID, x.own}}, x.heard...) {
-		if config.Majority(func(id raft.ID) bool { return r.has(x, id, v.sum) }) {
+		if config.Majority(func(id raft.ID) bool { return r.hasDigest(x, id, v.sum) }) {
 			return v.sum, true
 		}
 	}
 	return sum, false
 }
 
-// judge compares this member's digest with the majority's.
-func (r *Replica) judge(x *digestCheck) {
+// judgeOwnDigest compares this member's digest with the majority's.
+func (r *Replica) judgeOwnDigest(x *digestCheck) {
 	c := &r.consistency
 	if !x.known || c.diverged {
 		return
 	}
-	sum, ok := r.majority(x)
+	sum, ok := r.majorityDigest(x)
 	switch {
 	case !ok:
 	case sum == x.own:
@@ -253,15 +253,15 @@ func (r *Replica) judge(x *digestCheck) {
 	}
 }
 
-// undecided records that a comparison expired with differing digests and no majority.
-func (r *Replica) undecided(x *digestCheck) {
+// noteIfUndecided records a split if an expired comparison has differing digests and no majority.
+func (r *Replica) noteIfUndecided(x *digestCheck) {
 	c := &r.consistency
-	if _, ok := r.majority(x); ok || !x.known || c.diverged || x.index <= c.agreed {
+	if _, ok := r.majorityDigest(x); ok || !x.known || c.diverged || x.index <= c.agreed {
 		return
 	}
 	config := r.raft.Configuration()
 	for _, v := range x.heard {
-		if v.sum == x.own || !votes(config, v.from) {
+		if v.sum == x.own || !isVoter(config, v.from) {
 			continue
 		}
 		if c.split == 0 {
@@ -316,7 +316,7 @@ func (r *Replica) tickDiverged() {
 		}
 		if c.transferIn--; c.transferIn < 0 {
 			c.transferIn = digestTicks
-			r.handOver()
+			r.transferFromDiverged()
 		}
 	}
 	if !r.snapshotting && r.installing == 0 && !r.raft.Refetching() {
@@ -324,9 +324,9 @@ func (r *Replica) tickDiverged() {
 	}
 }
 
-// handOver attempts a leadership transfer. Successive attempts rotate through the members,
+// transferFromDiverged attempts a leadership transfer. Successive attempts rotate through the members,
 // starting with those that have the majority's digest.
-func (r *Replica) handOver() {
+func (r *Replica) transferFromDiverged() {
 	c := &r.consistency
 	to := slices.Clone(c.agreeing)
 	for _, m := range r.raft.Configuration().Members {
@@ -348,9 +348,9 @@ func (r *Replica) outOfService() string {
 	return fmt.Sprintf("this replica is out of service: its state diverged from the majority between index %d and %d; nothing happened", d.After+1, d.At)
 }
 
-// refuses rejects a request if this member has diverged, and reports whether it did.
+// rejectIfDiverged rejects a request if this member has diverged, and reports whether it did.
 // Membership changes and leadership transfers don't depend on the state, and are allowed.
-func (r *Replica) refuses(t Ticket, op wire.Op, wasForwarded bool) bool {
+func (r *Replica) rejectIfDiverged(t Ticket, op wire.Op, wasForwarded bool) bool {
 	if !r.consistency.diverged || op == wire.OpMember || op == wire.OpTransfer {
 		return false
 	}
@@ -362,9 +362,9 @@ func (r *Replica) refuses(t Ticket, op wire.Op, wasForwarded bool) bool {
 	return true
 }
 
-// withhold fails the tickets of committed calls if this member has diverged, since their
+// failIfDiverged fails the tickets of committed calls if this member has diverged, since their
 // results could be wrong. Otherwise it returns the tickets unchanged.
-func (r *Replica) withhold(tickets []Ticket) []Ticket {
+func (r *Replica) failIfDiverged(tickets []Ticket) []Ticket {
 	if !r.consistency.diverged {
 		return tickets
 	}
@@ -374,8 +374,8 @@ func (r *Replica) withhold(tickets []Ticket) []Ticket {
 	return nil
 }
 
-// replaced resets the comparisons after a snapshot at index i was installed.
-func (r *Replica) replaced(i raft.Index) {
+// resetComparisons resets the comparisons after a snapshot at index i was installed.
+func (r *Replica) resetComparisons(i raft.Index) {
 	c := &r.consistency
 	c.checks = nil
 	c.floor = 0
@@ -423,8 +423,8 @@ func (d digests) find(i raft.Index) Digest {
 	return Digest{Index: i}
 }
 
-// remember records the digest after an entry, and reports it at multiples of digestEvery.
-func (a *Applier) remember(e raft.Entry, done *Done) {
+// recordDigest records the digest after an entry, and reports it at multiples of digestEvery.
+func (a *Applier) recordDigest(e raft.Entry, done *Done) {
 	sum := a.machine.Digest()
 	a.digests.add(e.Index, sum)
 	if e.Index/digestEvery != (e.First()-1)/digestEvery {

@@ -113,7 +113,7 @@ func TestDivergedLeaderRefuses(t *testing.T) {
 		}
 	}
 	leader.r.cfg.SnapshotEntries = 1
-	leader.r.consistency.askIn = 0
+	leader.r.consistency.compareIn = 0
 	leader.tick()
 	leader.run()
 	if len(leader.pendingSnapshots) > 0 {
@@ -365,11 +365,11 @@ func TestLaggingReplicaComparesDigestLater(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.inc(1)
-	x := m.r.check(nextIndex)
+	x := m.r.checkAt(nextIndex)
 	if !x.known || x.own != m.r.Applied().Digest || m.r.Applied().Index != nextIndex {
 		t.Errorf("%+v, applied %+v", x, m.r.Applied())
 	}
-	if y := c.member(2).r.check(nextIndex); !slices.Contains(y.heard, digestVote{3, x.own}) {
+	if y := c.member(2).r.checkAt(nextIndex); !slices.Contains(y.heard, digestVote{3, x.own}) {
 		t.Errorf("not told to member 2: %+v", y)
 	}
 }

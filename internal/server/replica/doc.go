@@ -37,10 +37,9 @@
 //
 // # The leader's policies
 //
-// Members report their condition to the leader (report.go), which places leadership by
-// priority (placement.go), gives it up if its applier stands still (stall.go), and repairs the
-// membership (autopilot.go). The reports also keep one wrong clock from moving the log clock
-// (clock.go).
+// Members report their condition to the leader (report.go), which places leadership by priority
+// (placement.go), gives up leadership if its applier stalls (stall.go), and repairs the membership
+// (autopilot.go). The reports also keep one wrong clock from moving the log clock (clock.go).
 //
 // # Divergence
 //
@@ -51,20 +50,19 @@
 //
 //   - Overload waits outside the log, and a late call never runs (admission.go, deadline.go).
 //   - What a link can't carry soon also waits outside the log (window.go), and a follower rejects a
-//     call for which its link's measured delay leaves no time (linkdelay.go). No entry is resent on
-//     a timeout: an empty append probes for loss (raft/append.go).
-//   - The hold keeps calls in the admission queues, and gives way before one would fail (hold.go).
+//     call for which its link's measured delay leaves no time (linkdelay.go). No entry is resent on a
+//     timeout: an empty append probes for loss (raft/append.go).
+//   - The hold keeps calls in the admission queues, and ends before one of them would fail (hold.go).
 //   - Deleted values leave the disk by ordinary compaction, on a schedule (expiry.go).
 //   - A clock report gives only bounds, since it may arrive late (clockbounds.go).
-//   - To keep ids increasing after a load, the leader skips indexes with long no-op entries
-//     (skip.go). An offset to index() would break programs that resume events from it.
+//   - To keep ids increasing after a load, the leader skips indexes with long no-op entries (skip.go).
+//     An offset to index() would break programs that resume events from it.
 //   - A dry run is rolled back. A deploy is tried on the leader's own state machine, which needs no
 //     copy and tests exactly what will run. It blocks the applier, within the budgets of init and
 //     migrate, so a deploy's retries share one run. The linter then reads the scripts on another
 //     goroutine, while calls continue (dryrun.go). The REPL's .explain instead runs on a reader's
 //     copy-on-write fork (luafsm/state/fork.go), at the cost of loading the scripts each time.
-//   - New nodes join as learners. The autopilot that promotes them is a pure function
-//     (autopilot.go). Only the leader knows how long a voter has been down, so a new leader counts
-//     again. The three days a demoted voter has to return are too long for that, and are
-//     replicated.
+//   - New nodes join as learners. The autopilot that promotes them is a pure function (autopilot.go).
+//     Only the leader knows how long a voter has been down, so a new leader counts again. The three
+//     days a demoted voter has to return are too long for that, and are replicated.
 package replica

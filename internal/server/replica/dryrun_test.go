@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/syncsh/syncsh/internal/command"
@@ -31,6 +32,24 @@ func TestCallsPassTheLinter(t *testing.T) {
 		}
 	}
 	c.wantCounter(leader.id, wire.Linearizable, 2)
+}
+
+// The leader stops a deploy at a risk even if the cluster's data has stayed at the machine version of release 0.16,
+// whose leaders didn't.
+func TestRiskStopsDeployAtAnOldMachineVersion(t *testing.T) {
+	c := newTestClusterAt(t, 14, 3, 0)
+	typo := command.Script{Name: "counter.lua", Source: counterScript + "function Counter.query:total() return amuont end"}
+	deploy := wire.Request{Op: wire.OpDeploy, Payload: command.AppendDeploy(nil, 0, 0, []command.Script{typo})}
+	if res, _ := c.request(2, deploy); !strings.Contains(res.Message, "[unknown-name]") {
+		t.Errorf("got %+v, want a refusal for unknown-name", res)
+	}
+	deploy.Ignore = "unknown-name"
+	if res, answered := c.request(2, deploy); !answered || res.Code != command.CodeOK {
+		t.Errorf("with the risk accepted: answered is %v, and the result %+v", answered, res)
+	}
+	if got := c.leader().r.Applied().Version; got != 14 {
+		t.Errorf("the machine version is %d, want 14", got)
+	}
 }
 
 // A slowDeploy makes attempts at a deploy, whose dry runs last until the test finishes them.

@@ -9,32 +9,33 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// A hold lets a client compute a chunk from the latest state, and have it applied to exactly that
-// state, although others keep calling. The leader admits nothing meanwhile, so commands and ticks
-// wait in their usual queues (admission.go). The chunk passes them, and ends the hold.
+// A hold lets a client compute a chunk from the latest state, and have the chunk applied to exactly
+// that state, even while other clients keep calling. The leader admits nothing during the hold, so
+// commands and ticks wait in their usual queues (admission.go). The chunk bypasses the queues, and ends
+// the hold.
 //
-// A hold promises nothing. It gives way before a waiting call would fail, and a new leader knows
-// nothing of it. The chunk must therefore check its own index.
+// A hold guarantees nothing. It ends early if a waiting call would otherwise fail, and a new leader
+// does not know about it. The chunk must therefore check its own index.
 
 const (
-	// holdMaxMs bounds a hold. It is well within the two thirds of a ttl of 10 s that a lease has
-	// left when its renewal is sent.
+	// holdMaxMs bounds the duration of a hold. It is well below the time that a lease with a TTL of 10 s
+	// has left when its renewal is sent, which is two thirds of the TTL.
 	holdMaxMs = 2000
 )
 
 // hold is the leader's current or latest hold.
 type hold struct {
-	session uint64  // whose chunk passes; 0 once the hold has ended
-	until   int64   // when it ends or has ended, on Replica.Clock
+	session uint64  // the session whose chunk bypasses the queues; 0 once the hold has ended
+	until   int64   // when the hold ends or ended, on Replica.Clock
 	via     raft.ID // the member that forwarded the request, if any
-	asked   Ticket  // the request, until the log is applied and it gets its response
+	request Ticket  // kept until the log is applied and the request gets its response
 }
 
 func (r *Replica) holding() bool { return r.admission.hold.session != 0 }
 
 // submitHold begins or releases a hold on the leader.
 func (r *Replica) submitHold(t Ticket, payload []byte) {
-	r.leadChanged() // the election may have ended since the last output
+	r.handleRoleChange() // the election may have ended since the last output
 	h := &r.admission.hold
 	ask, err := wire.DecodeHold(payload)
 	switch {
@@ -46,8 +47,8 @@ func (r *Replica) submitHold(t Ticket, payload []byte) {
 		}
 		r.reply(t, command.AppendOK(nil, uint64(r.emitted), nil))
 	case ask.Session == h.session: // a retry, which doesn't extend the hold
-		r.fail(h.asked, command.CodeOverloaded, "the hold was requested again")
-		h.asked = t
+		r.fail(h.request, command.CodeOverloaded, "the hold was requested again")
+		h.request = t
 		r.answerHold()
 	case r.holding() || r.heldCallsRemain():
 		r.fail(t, command.CodeOverloaded, "another hold is delaying calls")
@@ -58,7 +59,7 @@ func (r *Replica) submitHold(t Ticket, payload []byte) {
 
 func (r *Replica) beginHold(t Ticket, session uint64) {
 	a := &r.admission
-	a.hold = hold{session: session, until: r.Clock() + holdMaxMs, asked: t}
+	a.hold = hold{session: session, until: r.Clock() + holdMaxMs, request: t}
 	for _, q := range a.queues {
 		for i := range q.calls {
 			r.shortenHoldFor(&q.calls[i])
@@ -67,8 +68,8 @@ func (r *Replica) beginHold(t Ticket, session uint64) {
 	r.answerHold()
 }
 
-// heldCallsRemain reports whether a call that the last hold has delayed is still queued. Another
-// hold must not delay it again.
+// heldCallsRemain reports whether a call that the last hold has delayed is still queued. Another hold
+// must not delay that call again.
 func (r *Replica) heldCallsRemain() bool {
 	a := &r.admission
 	wasHeld := func(c queuedCall) bool { return !c.deferred() && c.since <= a.hold.until }
@@ -81,7 +82,7 @@ func (r *Replica) heldCallsRemain() bool {
 }
 
 // shortenHoldFor makes the hold end while a queued call can still meet its deadline, and while the
-// queues have room for more calls. The margin exceeds that of Replica.late.
+// queues have room for more calls. The margin exceeds that of Replica.isLate.
 func (r *Replica) shortenHoldFor(c *queuedCall) {
 	a := &r.admission
 	if !r.holding() {
@@ -101,12 +102,12 @@ func (r *Replica) shortenHoldFor(c *queuedCall) {
 // answerHold responds to the request once every earlier command has been applied.
 func (r *Replica) answerHold() {
 	h := &r.admission.hold
-	if h.asked.To == nil || len(r.open) > 0 || r.applied.Index != r.raft.Status().LastIndex {
+	if h.request.To == nil || len(r.open) > 0 || r.applied.Index != r.raft.Status().LastIndex {
 		return
 	}
 	values := codec.AppendBytes(codec.AppendArrayLen(nil, 1), r.applied.Digest[:])
-	r.reply(h.asked, command.AppendOK(nil, uint64(r.applied.Index), values))
-	h.asked = Ticket{}
+	r.reply(h.request, command.AppendOK(nil, uint64(r.applied.Index), values))
+	h.request = Ticket{}
 }
 
 // isChunkOf reports whether cmd is a chunk in the given session.
@@ -118,7 +119,7 @@ func isChunkOf(session uint64, cmd []byte) bool {
 	return err == nil && head.Kind == command.Exec && head.In && head.Session == session
 }
 
-// expireHold ends the hold if its time is over.
+// expireHold ends the hold if it has timed out.
 func (r *Replica) expireHold() {
 	if r.holding() && r.Clock() >= r.admission.hold.until {
 		r.endHold()
@@ -126,12 +127,12 @@ func (r *Replica) expireHold() {
 }
 
 func (r *Replica) endHold() {
-	r.fail(r.admission.hold.asked, command.CodeOverloaded, "the hold had to end before the earlier calls were applied")
+	r.fail(r.admission.hold.request, command.CodeOverloaded, "the hold had to end before the earlier calls were applied")
 	r.admission.hold = hold{until: r.Clock()}
 }
 
-// holdCameVia notes the member that has forwarded a request, if that began a hold.
-func (r *Replica) holdCameVia(id raft.ID, req *wire.Request) {
+// noteHoldForwarder records which member forwarded a request, if that request began the current hold.
+func (r *Replica) noteHoldForwarder(id raft.ID, req *wire.Request) {
 	if req.Op != wire.OpHold {
 		return
 	}
@@ -140,8 +141,8 @@ func (r *Replica) holdCameVia(id raft.ID, req *wire.Request) {
 	}
 }
 
-// passesWindow reports whether a follower must forward a request at once, because it belongs to a hold.
-// The calls that fill its window get no response until the hold has ended.
+// passesWindow reports whether a follower must forward a request at once, because the request belongs
+// to a hold. The calls that fill the follower's window get no response until the hold has ended.
 func (f *forwarding) passesWindow(req *wire.Request) bool {
 	if req.Op != wire.OpHold {
 		return isChunkOf(f.holder, req.Payload)

@@ -23,7 +23,7 @@ func (r *Replica) JoinRequest() *raft.Member {
 		return nil
 	}
 	if me.Role == raft.Voter {
-		me.Role = raft.Learner // it is promoted once it has caught up
+		me.Role = raft.Learner // the member is promoted once it has caught up
 	}
 	return &me
 }
@@ -43,14 +43,14 @@ func (r *Replica) join(from raft.ID, m raft.Member) error {
 	}
 	config := r.raft.Configuration()
 	if _, in := config.Member(m.ID); in {
-		r.move(m)
+		r.recordAddress(m)
 		return nil
 	}
 	change := raft.ConfigChange{Add: []raft.Member{m}}
 	for _, known := range config.Members {
 		switch {
 		case m.Name == "" || known.Name != m.Name:
-		case r.answers(known.ID):
+		case r.isResponding(known.ID):
 			r.defendName(known, from)
 			return nil
 		case known.Role != raft.Voter:
@@ -69,9 +69,9 @@ func (r *Replica) join(from raft.ID, m raft.Member) error {
 }
 
 // defendName rejects a node that asks for a member's name, if that member has sent a message since the
-// previous such request. A node gives up after a few rejections, so each needs fresh evidence.
-// Replica.answers is not that: it holds for all members at the start of a term, and counts ticks, which
-// a leader misses while it waits for its disk.
+// previous such request. A node gives up after a few rejections, so each rejection needs fresh
+// evidence. Replica.isResponding is not enough: it is true for all members at the start of a term, and it
+// counts ticks, which a leader misses while it waits for its disk.
 func (r *Replica) defendName(owner raft.Member, against raft.ID) {
 	if owner.ID == r.cfg.Self.ID || r.contested[owner.ID] {
 		r.sendToPeer(against, wire.PeerMessage{JoinRefused: &wire.JoinRefused{By: owner.ID, Addr: owner.Addr}})
@@ -91,15 +91,15 @@ func (r *Replica) noteSender(id raft.ID) {
 	}
 }
 
-// move logs a member's address if the configuration has another one, so that the members find each
-// other after a restart. A sole member has nobody to be found by.
-func (r *Replica) move(m raft.Member) {
+// recordAddress logs a member's address if the configuration has a different one, so that the members
+// find each other after a restart. A cluster of one member needs no such entry.
+func (r *Replica) recordAddress(m raft.Member) {
 	config := r.raft.Configuration()
 	if listed, in := config.Member(m.ID); !in || listed.Addr == m.Addr || len(config.Members) == 1 {
 		return
 	}
 	// Errors are temporary, and the caller retries.
 	if _, _, err := r.raft.ProposeConfig(raft.ConfigChange{Move: []raft.Member{m}}); err == nil {
-		r.act("recording the new address of %s: %s", m.Name, m.Addr)
+		r.noteAction("recording the new address of %s: %s", m.Name, m.Addr)
 	}
 }

@@ -6,16 +6,15 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// The window (window.go) limits the bytes on the link to the leader, but even those may take
-// longer to cross it than a call has left. So while a follower forwards much data, it measures
-// the delay with probes that queue on the link as calls do. The response times of the calls
-// would not do, because they include the wait for the leader's applier, which other calls
-// can bypass.
+// The window (window.go) limits the bytes on the link to the leader, but even that much data may take
+// longer to cross the link than a call has left. So while a follower forwards much data, it measures
+// the delay with probes that queue on the link as calls do. The response times of the calls are
+// unsuitable, because they include the wait for the leader's applier, which other calls can bypass.
 //
 // A probe is a forwarded status request. The leader of any release rejects it at once.
 
 const (
-	// probedBytesMin is the amount of forwarded data from which the link counts as busy.
+	// probedBytesMin is the amount of forwarded data at which the link counts as busy.
 	probedBytesMin = 32 << 10
 	// probeEveryMs is the interval between probes on a busy link.
 	probeEveryMs = 100
@@ -56,8 +55,8 @@ func (r *Replica) probeLink() {
 	r.sendToPeer(r.Leader(), wire.PeerMessage{Forward: &wire.Request{ID: r.nextForward, Op: wire.OpStatus}})
 }
 
-// probeAnswered handles a response from the leader that may belong to a probe.
-func (r *Replica) probeAnswered(id uint64) {
+// stepProbeReply handles a response from the leader that may belong to a probe.
+func (r *Replica) stepProbeReply(id uint64) {
 	d := &r.forwarding.delay
 	if i := slices.IndexFunc(d.probes, func(p probe) bool { return p.id == id }); i >= 0 {
 		d.tookMs = r.Clock() - d.probes[i].sentAt

@@ -15,8 +15,8 @@ import (
 
 // pilot is the leader's local autopilot state.
 type pilot struct {
-	// The autopilot's replicated state is up to date once this index is applied. It marks
-	// this term's first entry, or the leader's last change to that state.
+	// The autopilot's replicated state is up to date once this index is applied. The index is that of this
+	// term's first entry, or of the leader's last change to that state.
 	awaited raft.Index
 	voters  int // the last proposed number of voters; valid until the awaited index is applied
 }
@@ -43,9 +43,9 @@ func (r *Replica) submitMember(t Ticket, payload []byte) {
 		return
 	}
 	before := r.Configuration()
-	rest := remaining(change, before)
+	rest := remainingChange(change, before)
 	if isEmpty(rest) && !isEmpty(change) {
-		if isEmpty(remaining(change, r.config)) {
+		if isEmpty(remainingChange(change, r.config)) {
 			r.reply(t, command.AppendOK(nil, uint64(r.applied.Index), nil))
 		} else {
 			r.fail(t, command.CodeOverloaded, raft.ErrConfigPending.Error())
@@ -76,10 +76,10 @@ func (r *Replica) submitMember(t Ticket, payload []byte) {
 	}
 }
 
-// remaining returns the parts of an operator's change that c does not yet reflect. As an
+// remainingChange returns the parts of an operator's change that c does not yet reflect. As an
 // exception, if the change replaces a voter with another existing voter, the promotion is
 // kept, so that raft rejects the change. Otherwise it would silently remove a voter.
-func remaining(change raft.ConfigChange, c raft.Configuration) raft.ConfigChange {
+func remainingChange(change raft.ConfigChange, c raft.Configuration) raft.ConfigChange {
 	isVoter := func(id raft.ID) bool { return slices.Contains(c.Voters(), id) }
 	change.Remove = slices.DeleteFunc(slices.Clone(change.Remove), func(id raft.ID) bool { return slices.Contains(c.Removed, id) })
 	if !slices.ContainsFunc(change.Remove, isVoter) {
@@ -91,21 +91,21 @@ func remaining(change raft.ConfigChange, c raft.Configuration) raft.ConfigChange
 func isEmpty(change raft.ConfigChange) bool { return len(change.Promote)+len(change.Remove) == 0 }
 
 func (r *Replica) setTarget(voters int) {
-	r.record(command.AppendSetting(nil, 0, 0, "voters", float64(voters)))
+	r.proposeAutopilotCommand(command.AppendSetting(nil, 0, 0, "voters", float64(voters)))
 	r.pilot.voters = voters
 }
 
-// record appends a command that changes the autopilot's replicated state. The command
+// proposeAutopilotCommand proposes a command that changes the autopilot's replicated state. The command
 // bypasses admission, so that it directly follows the related membership change.
-func (r *Replica) record(cmd []byte) {
+func (r *Replica) proposeAutopilotCommand(cmd []byte) {
 	if r.Refusal() == "" {
 		r.proposeEntry([]proposal{{payload: cmd}}, command.BatchHeadBytesMax+len(cmd)+5)
 		r.pilot = pilot{awaited: r.raft.Status().LastIndex}
 	}
 }
 
-// steer takes the autopilot's next step, if there is one.
-func (r *Replica) steer() {
+// runAutopilot takes the autopilot's next step, if there is one.
+func (r *Replica) runAutopilot() {
 	if r.pilot.awaited == 0 {
 		r.pilot.awaited = r.emitted
 	}
@@ -116,7 +116,7 @@ func (r *Replica) steer() {
 	roster := r.roster()
 	for _, m := range roster.members {
 		if o := r.reports.members[m.ID]; o != nil && m.Role == raft.Learner && o.Expect > roster.voters && r.Refusal() == "" {
-			r.act("raising the voters setting to %d, as requested by the new node %s", o.Expect, m.Name)
+			r.noteAction("raising the voters setting to %d, as requested by the new node %s", o.Expect, m.Name)
 			r.setTarget(o.Expect)
 			return
 		}
@@ -124,17 +124,17 @@ func (r *Replica) steer() {
 	if change, what := nextChange(roster); what != "" {
 		// Errors are temporary: another change is pending, or the learner is not ready.
 		if _, _, err := r.raft.ProposeConfig(change); err == nil {
-			r.act("%s", what)
+			r.noteAction("%s", what)
 			for _, id := range change.Demote {
-				r.record(command.AppendDemoted(nil, uint64(id), true))
+				r.proposeAutopilotCommand(command.AppendDemoted(nil, uint64(id), true))
 			}
 			return
 		}
 	}
 	for id := range state.Demoted.All() {
-		i := slices.IndexFunc(roster.members, func(m standing) bool { return m.ID == id })
+		i := slices.IndexFunc(roster.members, func(m memberCondition) bool { return m.ID == id })
 		if i < 0 || roster.members[i].Role != raft.Learner || roster.members[i].healthyMs > 0 {
-			r.record(command.AppendDemoted(nil, uint64(id), false))
+			r.proposeAutopilotCommand(command.AppendDemoted(nil, uint64(id), false))
 			return
 		}
 	}
@@ -144,13 +144,13 @@ func (r *Replica) roster() roster {
 	state, config := r.applied.Autopilot, r.Configuration()
 	out := roster{voters: r.votersTarget(), deadAfterMs: state.DeadAfterMs, upgrading: r.applied.Version < r.cfg.Runs}
 	for _, m := range config.Members {
-		s := standing{Member: m}
+		s := memberCondition{Member: m}
 		if o := r.reports.members[m.ID]; o != nil {
 			s.priority = o.Priority
 			if o.healthy {
-				s.healthyMs = r.ran - o.healthyAt
+				s.healthyMs = r.tickedMs - o.healthyAt
 			}
-			s.downMs = r.ran - o.aliveAt
+			s.downMs = r.tickedMs - o.aliveAt
 		}
 		for id, at := range state.Demoted.All() {
 			if id == m.ID {
@@ -170,10 +170,10 @@ func (r *Replica) votersTarget() int {
 	return len(r.Configuration().Voters())
 }
 
-// expects returns the number of voters that this member requests in its reports. It returns
+// requestedVoters returns the number of voters that this member requests in its reports. It returns
 // 0 once the request has been met, so that it never overrides an operator's later change.
-func (r *Replica) expects() int {
-	if _, joined := r.config.Member(r.cfg.Self.ID); joined && r.applied.Index >= r.configured && r.votersTarget() >= r.cfg.Expect {
+func (r *Replica) requestedVoters() int {
+	if _, joined := r.config.Member(r.cfg.Self.ID); joined && r.applied.Index >= r.configIndex && r.votersTarget() >= r.cfg.Expect {
 		r.cfg.Expect = 0
 	}
 	return r.cfg.Expect

@@ -37,7 +37,7 @@ func TestLoadCommitDirectlyFollowsItsSkip(t *testing.T) {
 	d.r.open = []proposal{{payload: command.AppendTick(nil)}, {payload: command.AppendLoadCommit(nil, 1, []string{"lock"})}}
 	d.r.flush()
 	var spans []uint32
-	for _, e := range d.r.raft.Behind(last) {
+	for _, e := range d.r.raft.EntriesAfter(last) {
 		spans = append(spans, e.Span)
 	}
 	if want := []uint32{1, 1000, 1}; !slices.Equal(spans, want) {

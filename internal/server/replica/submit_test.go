@@ -32,6 +32,7 @@ type testReplica struct {
 	peerMessages []peerSend
 	works        []Work
 	responses    []string // responses as "id code", in order
+	lastMessage  string   // the error text of the latest response
 }
 
 const wallStart = 1_800_000_000_000
@@ -81,6 +82,7 @@ func (o *testReplica) Reply(id uint64, result []byte) {
 		o.t.Fatalf("answer to %d: %v", id, err)
 	}
 	o.responses = append(o.responses, fmt.Sprintf("%d %v", id, res.Code))
+	o.lastMessage = res.Message
 }
 
 // send records a message from the replica to a peer, instead of delivering it. Raft messages are

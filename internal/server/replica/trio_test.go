@@ -19,6 +19,8 @@ import (
 // network never fail. Its main purpose is to test what happens when one member's state diverges
 // from the others'.
 type testCluster struct {
+	machineVersion int // the latest that the members support
+
 	t                *testing.T
 	members          []*member
 	inFlight         []sentMessage
@@ -70,7 +72,12 @@ function Counter.query:get() return self.value end
 `
 
 func newTestCluster(t *testing.T, voters, observers int) *testCluster {
-	c := &testCluster{t: t, now: wallStart}
+	return newTestClusterAt(t, luafsm.MachineVersion, voters, observers)
+}
+
+// newTestClusterAt is like newTestCluster, with members that support no later machine version than the given one.
+func newTestClusterAt(t *testing.T, machineVersion, voters, observers int) *testCluster {
+	c := &testCluster{t: t, now: wallStart, machineVersion: machineVersion}
 	var config raft.Configuration
 	for i := 1; i <= voters+observers; i++ {
 		role := raft.Voter
@@ -121,6 +128,7 @@ func (m *member) start(config raft.Configuration) {
 	m.works, m.pendingSnapshots, m.down, m.responses = nil, nil, false, map[uint64]command.Result{}
 	m.r, m.a, err = Start(Config{
 		Self: raft.Member{ID: m.id, Role: raft.Voter}, Seed: uint64(m.id) + m.c.lastRequestID, SnapshotEntries: m.c.snapshotEntries,
+		Runs: m.c.machineVersion,
 		Raft: raft.Config{ID: m.id, ElectionTicks: 30, HeartbeatTicks: 5, Seed: uint64(m.id) + m.c.lastRequestID,
 			CompactKeepEntries: 2, CompactHoldBytes: max(m.c.compactHoldBytes, 1), SnapshotChunkBytes: 256},
 	}, m.store, rec, m.send, m)

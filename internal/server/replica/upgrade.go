@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"fmt"
+
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/wire"
 	"github.com/syncsh/syncsh/raft"
@@ -11,9 +13,9 @@ import (
 // voter or not, reports its highest supported version to the leader once a second. The
 // leader proposes a version only when all members have recently reported support for it.
 //
-// A new leader delays deploys and changes of settings until it knows whether the version
-// can be raised, so that a new cluster never applies them under version 1. Nor does a new
-// cluster wait for a member that is down: that may be a founder which never returns, and the
+// A new leader delays deploys and changes of settings until it knows whether the version can be raised.
+// A new cluster delays them for as long as that takes, so that it never applies them under version 1. It
+// does not wait for a member that is down: that may be an initial member that never returns, and the
 // autopilot that would replace it needs version 2.
 
 const (
@@ -22,25 +24,25 @@ const (
 	// runsFreshTicks is how long a version report stays valid, so that an old report from a
 	// member that is down or was downgraded can't trigger an upgrade.
 	runsFreshTicks = 3 * runsTicks
-	// heldMax bounds the requests that wait until the machine version is settled.
-	heldMax = 256
+	// postponedMax bounds the requests that wait until the machine version is settled.
+	postponedMax = 256
 )
 
 // upgrades holds a replica's state for raising the machine version.
 type upgrades struct {
-	tellIn int                         // ticks until the next report
-	heard  map[raft.ID]reportedVersion // reports received in this term of leadership
-	leader raft.ID                     // the leader that received the last report
+	reportIn int                         // ticks until the next report
+	heard    map[raft.ID]reportedVersion // reports received in this term of leadership
+	leader   raft.ID                     // the leader that received the last report
 
-	led     int // ticks since this member became leader
-	retryIn int // ticks until the leader may propose another upgrade
-	held    []heldRequest
-	bytes   Backlog // number and size of the held requests
-	refusal string  // why the state machine refused the last upgrade
+	ledTicks  int // ticks since this member became leader
+	retryIn   int // ticks until the leader may propose another upgrade
+	postponed []postponedRequest
+	backlog   Backlog // number and size of the postponed requests
+	refusal   string  // why the state machine refused the last upgrade
 }
 
-// heldRequest is a deploy or setting that waits until the machine version is settled.
-type heldRequest struct {
+// A postponedRequest is a deploy or setting that waits until the machine version is settled.
+type postponedRequest struct {
 	ticket Ticket
 	req    wire.Request
 }
@@ -57,18 +59,18 @@ func (r *Replica) tickUpgrades() {
 		w.age++
 		u.heard[id] = w
 	}
-	u.led++
+	u.ledTicks++
 	u.retryIn--
 	if r.IsLeader() {
 		r.considerUpgrade()
-	} else if u.tellIn--; u.tellIn <= 0 || u.leader != r.raft.Leader() {
-		u.tellIn = runsTicks
+	} else if u.reportIn--; u.reportIn <= 0 || u.leader != r.raft.Leader() {
+		u.reportIn = runsTicks
 		u.leader = r.raft.Leader()
 		if u.leader != 0 {
 			r.sendToPeer(u.leader, wire.PeerMessage{Runs: &wire.Runs{Machine: r.cfg.Runs}})
 		}
 	}
-	r.releaseHeld()
+	r.resubmitPostponed()
 }
 
 // restartUpgrades forgets the version reports when this member gains or loses leadership.
@@ -76,7 +78,7 @@ func (r *Replica) restartUpgrades() {
 	u := &r.upgrades
 	u.heard = nil
 	u.leader = 0
-	u.led = 0
+	u.ledTicks = 0
 	u.retryIn = 0
 	u.refusal = ""
 }
@@ -89,30 +91,31 @@ func (r *Replica) considerUpgrade() {
 	if u.retryIn > 0 || r.applied.Version == 0 || r.applied.Version >= r.cfg.Runs || r.consistency.diverged {
 		return
 	}
-	r.leadChanged() // the election may have ended since the last output
-	to := r.allRun()
+	r.handleRoleChange() // the election may have ended since the last output
+	to := r.commonVersion()
 	cmd := command.AppendUpgrade(nil, to)
 	switch {
 	case to <= r.applied.Version:
+		u.refusal = "" // a member holds the version back, and no dry run would notice a corrected script
 		return
-	case r.applied.Clock == 0 && r.stamped() == 0:
+	case r.applied.Clock == 0 && r.newestTimestamp() == 0:
 		r.propose(proposal{payload: cmd})
 	case r.emittedTerm == r.Term():
-		r.tryOut(DryRun{Payload: cmd})
+		r.queueDryRun(DryRun{Payload: cmd})
 	default:
 		return
 	}
 	u.retryIn = runsTicks
 }
 
-// upgradeTried handles the result of an upgrade's dry run.
-func (r *Replica) upgradeTried(cmd []byte, res command.Result) {
+// finishUpgradeDryRun handles the result of an upgrade's dry run.
+func (r *Replica) finishUpgradeDryRun(cmd []byte, res command.Result) {
 	to, _ := command.DecodeUpgrade(cmd)
 	r.upgrades.refusal = ""
 	switch {
 	case res.Code == command.CodeScript:
 		r.upgrades.refusal, r.upgrades.retryIn = res.Message, 10*runsTicks
-	case res.Code == command.CodeOK && r.IsLeader() && r.allRun() >= to:
+	case res.Code == command.CodeOK && r.IsLeader() && r.commonVersion() >= to:
 		r.propose(proposal{payload: cmd})
 	}
 }
@@ -127,33 +130,41 @@ func (r *Replica) versionPending() bool {
 	if !r.IsLeader() || r.applied.Version == 0 || r.applied.Version >= r.cfg.Runs || u.refusal != "" {
 		return false
 	}
-	if all := r.allRun(); all > 0 {
+	if all := r.commonVersion(); all > 0 {
 		return all > r.applied.Version
 	}
-	return u.led < runsFreshTicks
+	return u.ledTicks < runsFreshTicks || r.isNewCluster()
 }
 
-func (r *Replica) hold(t Ticket, req wire.Request) {
+func (r *Replica) postponeForUpgrade(t Ticket, req wire.Request) {
 	u := &r.upgrades
-	if !u.bytes.Takes(len(req.Payload), heldMax, r.budget.Queue()) {
+	if !u.backlog.Takes(len(req.Payload), postponedMax, r.budget.Queue()) {
 		r.fail(t, command.CodeOverloaded, "too many deploys are waiting for the machine version upgrade")
 		return
 	}
-	u.bytes.Add(len(req.Payload))
-	u.held = append(u.held, heldRequest{t, req})
+	u.backlog.Add(len(req.Payload))
+	u.postponed = append(u.postponed, postponedRequest{t, req})
 }
 
-// releaseHeld resubmits the held requests, which are then held again, proposed or rejected.
-func (r *Replica) releaseHeld() {
-	held := r.upgrades.held
-	r.upgrades.held, r.upgrades.bytes = nil, Backlog{}
-	for _, h := range held {
+// resubmitPostponed resubmits the postponed requests, which are then postponed again, proposed or rejected.
+func (r *Replica) resubmitPostponed() {
+	postponed := r.upgrades.postponed
+	r.upgrades.postponed, r.upgrades.backlog = nil, Backlog{}
+	for _, h := range postponed {
 		if h.ticket.Deadline <= r.Clock() {
-			r.fail(h.ticket, command.CodeOverloaded, "the machine version is being raised; safe to retry")
+			r.fail(h.ticket, command.CodeOverloaded, r.postponedReason()+"; safe to retry")
 		} else {
 			r.submit(h.ticket, h.req, true)
 		}
 	}
+}
+
+// postponedReason says what the postponed requests wait for.
+func (r *Replica) postponedReason() string {
+	if m, waits := r.awaitedMember(); waits && r.IsLeader() {
+		return fmt.Sprintf("the leader is waiting for member %s to report its version", m.Name)
+	}
+	return "the machine version is being raised"
 }
 
 func (r *Replica) stepRuns(from raft.ID, w *wire.Runs) {
@@ -167,28 +178,38 @@ func (r *Replica) stepRuns(from raft.ID, w *wire.Runs) {
 	r.considerUpgrade()
 }
 
-// allRun returns the highest version that every member supports, or 0 if any report is
+// commonVersion returns the highest version that every member supports, or 0 if any report is
 // missing or stale. Members that are joining or leaving count too.
-func (r *Replica) allRun() int {
+func (r *Replica) commonVersion() int {
+	if _, waits := r.awaitedMember(); waits {
+		return 0
+	}
 	least := r.cfg.Runs
 	for _, m := range r.raft.Configuration().Members {
-		if m.ID == r.cfg.Self.ID {
-			continue
-		}
-		w, ok := r.upgrades.heard[m.ID]
-		if (!ok || w.age > runsFreshTicks) && !r.excused(m.ID) {
-			return 0
-		}
-		if ok {
-			least = min(least, w.version)
+		if report, ok := r.upgrades.heard[m.ID]; ok {
+			least = min(least, report.version)
 		}
 	}
 	return least
 }
 
-// excused reports whether the version may rise without a member's report, because that member is
-// down and the cluster is new: it is still at the first version, and has no objects.
-func (r *Replica) excused(id raft.ID) bool {
-	isNew := r.applied.Version == 1 && r.applied.Usage.Bytes == 0
-	return isNew && r.upgrades.led >= runsFreshTicks && !r.answers(id)
+// awaitedMember returns a member whose report is missing or stale, and without which the version may not rise.
+func (r *Replica) awaitedMember() (raft.Member, bool) {
+	for _, m := range r.raft.Configuration().Members {
+		report, ok := r.upgrades.heard[m.ID]
+		isFresh := ok && report.age <= runsFreshTicks
+		if m.ID != r.cfg.Self.ID && !isFresh && !r.mayUpgradeWithout(m.ID) {
+			return m, true
+		}
+	}
+	return raft.Member{}, false
 }
+
+// mayUpgradeWithout reports whether the version may rise without a member's report, because that member is
+// down and the cluster is new.
+func (r *Replica) mayUpgradeWithout(id raft.ID) bool {
+	return r.isNewCluster() && r.upgrades.ledTicks >= runsFreshTicks && !r.isResponding(id)
+}
+
+// isNewCluster reports whether the cluster is still at the first machine version, and has no objects.
+func (r *Replica) isNewCluster() bool { return r.applied.Version == 1 && r.applied.Usage.Bytes == 0 }

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/syncsh/syncsh/internal/codec"
@@ -193,6 +194,31 @@ func TestFirstDeployWaitsForTheVersion(t *testing.T) {
 		if !o.dryRunRequested() {
 			t.Errorf("%s: the deploy still waits; answers %v", name, o.responses)
 		}
+	}
+}
+
+// A new cluster never tries a deploy under the first machine version, even if a member responds but has not
+// reported its version for long. At the deadline, the refusal names that member.
+func TestNewClusterNamesTheMemberThatItWaitsFor(t *testing.T) {
+	members := []raft.Member{{ID: 1, Role: raft.Voter, Name: "n1"}, {ID: 2, Role: raft.Voter, Name: "n2"}}
+	o := newTestReplicaIn(t, raft.Configuration{Members: members}, raft.Config{})
+	o.r.cfg.Runs = 2
+	o.becomeLeader()
+	o.r.Done(Done{Applied: Applied{Index: o.r.Applied().Index, Version: 1}})
+	for range runsFreshTicks + 1 {
+		o.tickAsLeader()
+	}
+	payload := command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "counter.lua", Source: counterScript}})
+	o.r.Submit(o, wire.Request{ID: 1, Op: wire.OpDeploy, TimeoutMs: 500, Payload: payload})
+	for range runsTicks {
+		o.tickAsLeader()
+	}
+	if o.dryRunRequested() {
+		t.Error("the deploy was tried under the first machine version")
+	}
+	o.wantResponses("1 overloaded")
+	if want := "waiting for member n2 to report its version"; !strings.Contains(o.lastMessage, want) {
+		t.Errorf("the error is %q, want %q in it", o.lastMessage, want)
 	}
 }
 

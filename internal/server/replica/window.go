@@ -18,8 +18,8 @@ const (
 	windowMs = 300
 	// windowBytesMin is the initial window, which doubles every round trip under load.
 	windowBytesMin = 1 << 20
-	// Forwarded requests smaller than heldBytesMin don't wait for room in the window.
-	heldBytesMin = 1 << 10
+	// Forwarded requests smaller than queuedBytesMin don't wait for room in the window.
+	queuedBytesMin = 1 << 10
 	// turnBytes is how much one client sends in its turn.
 	turnBytes = 64 << 10
 )
@@ -50,7 +50,7 @@ type forwarding struct {
 
 	queues map[uint64][]unforwarded // by client; empty queues are removed
 	turns  []uint64                 // the same clients, in round-robin order
-	held   Backlog
+	queued Backlog
 }
 
 // unforwarded is a request that is waiting to be forwarded.
@@ -60,11 +60,11 @@ type unforwarded struct {
 	until  int64 // when to reject the request, on Replica.Clock; leaves time to complete it before the deadline
 }
 
-// holdBack queues or rejects a request that can't be forwarded yet. It returns false if the
+// queueForward queues or rejects a request that can't be forwarded yet. It returns false if the
 // request can be sent at once.
-func (r *Replica) holdBack(t Ticket, req wire.Request) bool {
+func (r *Replica) queueForward(t Ticket, req wire.Request) bool {
 	f := &r.forwarding
-	free := len(req.Payload) < heldBytesMin || (len(f.turns) == 0 && f.window.admits(f.bytes))
+	free := len(req.Payload) < queuedBytesMin || (len(f.turns) == 0 && f.window.admits(f.bytes))
 	if free && len(f.turns) == 0 {
 		return false
 	}
@@ -73,10 +73,10 @@ func (r *Replica) holdBack(t Ticket, req wire.Request) bool {
 	switch {
 	case free && queue == nil:
 		return false
-	case r.tooLateToForward(t), t.Deadline-r.Clock() <= 2*expireEveryMs: // expireUnforwarded could be too late
+	case r.tooLateToForward(t), t.Deadline-r.Clock() <= 2*expireEveryMs: // expireUnforwarded might not run before the deadline
 		r.fail(t, command.CodeOverloaded, linkSaturated)
 		return true
-	case !f.held.Takes(len(req.Payload), ForwardedMax, 2*r.budget.Queue()):
+	case !f.queued.Takes(len(req.Payload), ForwardedMax, 2*r.budget.Queue()):
 		r.fail(t, command.CodeOverloaded, "too many calls are waiting for the leader")
 		return true
 	case queue == nil:
@@ -87,7 +87,7 @@ func (r *Replica) holdBack(t Ticket, req wire.Request) bool {
 	}
 	reserve := max((t.Deadline-r.Clock())/2, 2*r.windowMs())
 	f.queues[client] = append(queue, unforwarded{t, req, t.Deadline - reserve})
-	f.held.Add(len(req.Payload))
+	f.queued.Add(len(req.Payload))
 	return true
 }
 
@@ -109,7 +109,7 @@ func (r *Replica) forwardQueued() {
 		} else {
 			delete(f.queues, client)
 		}
-		f.held.remove(len(h.req.Payload))
+		f.queued.remove(len(h.req.Payload))
 		if r.Leader() == 0 || r.IsLeader() {
 			r.fail(h.ticket, command.CodeNoLeader, "the leader changed before the call was forwarded; nothing happened")
 		} else {
@@ -126,7 +126,7 @@ func (r *Replica) expireUnforwarded() {
 			if h.until > r.Clock() {
 				return false
 			}
-			f.held.remove(len(h.req.Payload))
+			f.queued.remove(len(h.req.Payload))
 			r.fail(h.ticket, command.CodeOverloaded, linkSaturated)
 			return true
 		})

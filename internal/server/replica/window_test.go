@@ -99,7 +99,7 @@ func TestFollowerForwardsWhatTheLinkCarries(t *testing.T) {
 
 	o.tickN(25)
 	o.wantResponses("4 overloaded", "5 overloaded")
-	if f := o.r.forwarding; f.held != (Backlog{}) || len(f.queues)+len(f.turns) != 0 {
+	if f := o.r.forwarding; f.queued != (Backlog{}) || len(f.queues)+len(f.turns) != 0 {
 		t.Errorf("left over: %+v", f)
 	}
 }
@@ -201,7 +201,7 @@ func TestFollowerDoesNotHoldAShortCall(t *testing.T) {
 	o := newTestReplica(t, 3)
 	o.becomeFollower()
 	o.submitSizedCall(1, 1, windowBytesMin)
-	o.submit(2, 80, command.AppendCall(nil, 0, 0, "o", "m", make([]byte, heldBytesMin)))
+	o.submit(2, 80, command.AppendCall(nil, 0, 0, "o", "m", make([]byte, queuedBytesMin)))
 	o.wantResponses("2 overloaded")
 }
 

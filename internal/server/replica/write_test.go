@@ -187,7 +187,7 @@ func TestCallsDuringAWrite(t *testing.T) {
 		}
 		o.processOutput()
 
-		entries := o.r.raft.Behind(last)
+		entries := o.r.raft.EntriesAfter(last)
 		if writeErr == nil && (len(entries) != 1 || entries[0].Span != 2) {
 			t.Errorf("the calls became %+v, want one entry for both", entries)
 		}

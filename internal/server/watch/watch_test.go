@@ -46,7 +46,7 @@ func TestEventsFollowPermissions(t *testing.T) {
 		}
 		hub := &Hub{host: usersHost{users: access.Users{"anna": current}}}
 		w := &Watch{hub: hub, user: opener, login: opener.Login(), spec: spec}
-		if got := w.eventView("queue"); got != c.want {
+		if got := w.eventView("queue", "queue"); got != c.want {
 			t.Errorf("%s: the view is %d, want %d", c.name, got, c.want)
 		}
 	}

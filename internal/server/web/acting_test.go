@@ -146,21 +146,21 @@ func TestChangedPermissions(t *testing.T) {
 	anna.expect(200, `/"values":\[100\]`, "GET /v1/call/counter/get", "")
 }
 
-// A method may show its caller the first value of caller(). A key with that number must not reach the
+// A method may show a session's id, as the first value of caller(). A key with that number must not reach the
 // session in which the HTTP server sends the calls that have no key.
 func TestKeysMissTheServersOwnSession(t *testing.T) {
 	admin := boardSite(t)
 	admin.deploySource("who.lua", "local Who = object 'who'\nfunction Who.replicated:session() return tonumber((caller()), 16) end")
 	site := admin.newUserSite("site", "call:who.session", "as:*")
 	const call = "POST /v1/call/who/session"
-	_, text := site.ask(call, "", visiting("eve"))
+	_, text := site.ask(call, "")
 	session := regexp.MustCompile(`\d+`).FindString(text)
 	for _, eve := range []sender{byProxy, byBrowser, byServer, forNobody} {
 		headers := append(eve("eve"), "Idempotency-Key: "+session+".1000000")
 		site.expect(409, `/belongs to another client or user`, call, "", headers...)
 		site.expect(200, `/belongs to another client or user`, "POST /v1/calls", `["who","session"]`, headers...)
 	}
-	site.expect(200, `/"values":\[`+session, call, "", visiting("anna"))
+	site.expect(200, `/"values":\[`+session, call, "")
 }
 
 func TestLinesNameTheirUsers(t *testing.T) {

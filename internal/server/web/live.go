@@ -120,7 +120,7 @@ func (st *stream) bindFirst(ctx context.Context) error {
 		case q.invalid == nil:
 			return nil
 		case !fresh:
-		case st.spec.HasValue && d.exists():
+		case st.spec.HasValue && d.exists() && q.invalid != error(errNotPublic):
 			return nil
 		default:
 			return q.invalid
@@ -201,6 +201,13 @@ func (st *stream) startLive(index uint64) error {
 func (st *stream) result(u *watch.Update) ([]byte, error) {
 	if err := st.checkIndex(u.Index); err != nil {
 		return nil, err
+	}
+	if st.o.dependsOnPrototype(st.spec.Object, st.spec.Method) {
+		ctx, cancel := st.o.within(st.a.server.ctx)
+		defer cancel()
+		if err := st.a.checkPublicAt(ctx, st.o, st.live.d, st.spec.Method, u.Index); err != nil {
+			return nil, retryable(err)
+		}
 	}
 	if st.live.invalid != nil {
 		return st.failed(u.Index, st.live.invalid), nil

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/server/node"
 	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/internal/wire"
@@ -163,6 +164,7 @@ func awkwardMetrics() *metrics {
 	m := &metrics{}
 	m.node(s)
 	m.calls(c) // ignore the error, which only reports a malformed latency histogram
+	m.queues([]command.QueueCounts{{Object: "mail", Ready: 2, OldestSeconds: -1}, {Dead: 1, OldestSeconds: 5}})
 	m.process()
 	return m
 }
@@ -189,6 +191,24 @@ func TestOddMetrics(t *testing.T) {
 	runPromtool(t, text, "check", "metrics")
 }
 
+// The permission metrics is enough for the queues' series.
+func TestQueueMetrics(t *testing.T) {
+	admin := newSecuredSite(t)
+	admin.deploy("queue")
+	admin.mustExec(command.AppendExec(nil, `queue:put(1) queue:put(2) queue:put(3) queue:reserve(900) queue:pause()`, nil))
+	_, text := admin.newUserSite("prometheus", "metrics").ask("GET /metrics", "")
+	for _, want := range []string{
+		`syncsh_queue_jobs{object="queue",state="ready"} 2`,
+		`syncsh_queue_jobs{object="queue",state="running"} 1`,
+		`syncsh_queue_oldest_ready_seconds{object="queue"} `,
+		`syncsh_queue_paused{object="queue"} 1`,
+	} {
+		if !strings.Contains(text, "\n"+want) {
+			t.Errorf("the metrics lack %s", want)
+		}
+	}
+}
+
 var (
 	served = regexp.MustCompile(`(?m)^# TYPE (\w+) (\w+)$`)
 	used   = regexp.MustCompile(`\b(?:syncsh|go|process)_\w+`)
@@ -201,7 +221,11 @@ func TestMonitoring(t *testing.T) {
 	s := newSite(t, node.Config{})
 	s.expect(200, `/values`, "POST /v1/call/counter/inc", `[5]`)
 	s.node.ReportBackup(wire.BackupStatus{Location: "newest.snap"})
+	s.node.ReportBackupLog(wire.BackupLogStatus{Uploads: true, ExposureSeconds: 2.5})
 	_, text := s.ask("GET /metrics", "")
+	if want := "\nsyncsh_backup_exposure_seconds 2.5\n"; !strings.Contains(text, want) {
+		t.Errorf("the metrics lack %q", want)
+	}
 	page, err := os.ReadFile("../../../docs/reference/METRICS.md")
 	if err != nil {
 		t.Fatal(err)

@@ -35,7 +35,7 @@ func localMode(request client.Mode) client.Mode {
 // maybeOutdated reports whether an outdated description could have caused an error.
 func maybeOutdated(err error) bool {
 	code := problemCode(err)
-	return code == client.CodeNotFound || code == client.CodeBadArgument || code == client.CodeDenied
+	return code == client.CodeNotFound || code == client.CodeBadArgument || code == client.CodeDenied || err == error(errNotPublic)
 }
 
 // describeAt returns a description that is at least as recent as index, or d if the lookup

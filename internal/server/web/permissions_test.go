@@ -30,6 +30,11 @@ var testUsers = []struct {
 	{'m', "call:board.take,board.mine"},
 	{'r', "read:board"},
 	{'c', "call:bo*"},
+	{'y', "call:@counter"}, // a prototype other than board's
+	{'s', "read:@board.mine"},
+	{'t', "call:@board.take,@board.mine"},
+	{'p', "read:@board"},
+	{'P', "call:@board"},
 	{'R', "read"},
 	{'C', "call"},
 	{'D', "deploy"},
@@ -37,9 +42,9 @@ var testUsers = []struct {
 }
 
 const (
-	anyone       = "xqmrcRCDA"
-	methodUsers  = "qmrcRCDA"
-	boardReaders = "rcRCDA"
+	anyone       = "xyqmrcstpPRCDA"
+	methodUsers  = "qmrcstpPRCDA"
+	boardReaders = "rcpPRCDA"
 	allReaders   = "RCDA"
 )
 
@@ -55,9 +60,9 @@ var operations = []struct {
 	payload []byte
 	allowed string
 }{
-	{wire.OpPropose, command.AppendCall(nil, 0, 0, "board", "take", nil), "mcCDA"},
-	{wire.OpPropose, command.AppendCall(nil, 0, 0, "board", "reset", nil), "cCDA"},
-	{wire.OpPropose, command.AppendOpen(nil), "xmcCDA"},
+	{wire.OpPropose, command.AppendCall(nil, 0, 0, "board", "take", nil), "mctPCDA"},
+	{wire.OpPropose, command.AppendCall(nil, 0, 0, "board", "reset", nil), "cPCDA"},
+	{wire.OpPropose, command.AppendOpen(nil), "xymctPCDA"},
 	{wire.OpPropose, command.AppendCreate(nil, 0, 0, "new", "none"), "DA"},
 	{wire.OpPropose, command.AppendDrop(nil, 0, 0, "none"), "DA"},
 	{wire.OpPropose, command.AppendDropAll(nil, []string{"none"}), "DA"},
@@ -87,6 +92,8 @@ var operations = []struct {
 	{wire.OpQuery, command.AppendDescribe(nil), anyone},
 	{wire.OpQuery, command.AppendListIndexes(nil, "board"), anyone},
 	{wire.OpQuery, command.AppendListRules(nil), anyone},
+	{wire.OpQuery, command.AppendUnreadable(nil, "board"), anyone},
+	{wire.OpQuery, command.AppendQueues(nil), allReaders},
 	{wire.OpQuery, command.AppendListSchemas(nil, "board"), anyone},
 	{wire.OpQuery, command.AppendCatalogQuery(nil, command.CatalogQuery{Others: 10, Names: []string{"hidden_tenant"}}), anyone},
 	{wire.OpQuery, command.AppendSettings(nil), anyone},
@@ -109,13 +116,14 @@ var operations = []struct {
 	{wire.OpQuery, command.AppendUsers(nil), "A"},
 
 	{wire.OpWatch, wire.AppendWatch(nil, wire.Watch{Object: "board"}), boardReaders},
-	{wire.OpWatch, wire.AppendWatch(nil, wire.Watch{Topic: "*"}), "x" + boardReaders},
+	{wire.OpWatch, wire.AppendWatch(nil, wire.Watch{Topic: "*"}), "xy" + boardReaders},
 	{wire.OpStatus, nil, anyone},
 	{wire.OpStatus, wire.AppendStatusAsk(nil, wire.AskCalls), allReaders},
 	{wire.OpSnapshot, nil, "A"},
 	{wire.OpMember, nil, "A"},
 	{wire.OpTransfer, nil, "A"},
 	{wire.OpBackup, nil, "A"},
+	{wire.OpRecentLog, nil, "A"},
 	{wire.OpHold, wire.AppendHold(nil, wire.Hold{Session: 1, Release: true}), "DA"},
 }
 
@@ -124,27 +132,27 @@ var operations = []struct {
 // request. The users in "unaware" can't see that the object exists, so they may get the error
 // "not_found" instead of "denied".
 var requests = []struct{ route, path, body, allowed, unaware string }{
-	{"POST /v1/call/{object}/{method}", "/v1/call/board/take", "", "mcCDA", "x"},
-	{"POST /v1/call/{object}/{method}", "/v1/call/board/reset", "", "cCDA", "x"},
+	{"POST /v1/call/{object}/{method}", "/v1/call/board/take", "", "mctPCDA", "xy"},
+	{"POST /v1/call/{object}/{method}", "/v1/call/board/reset", "", "cPCDA", "xy"},
 	// The error for this misspelt name must not suggest hidden_tenant to users who may not see it.
 	{"POST /v1/call/{object}/{method}", "/v1/call/hidden_tenan/get", "", "", anyone},
-	{"GET /v1/call/{object}/{method}", "/v1/call/board/mine", "", methodUsers, "x"},
-	{"GET /v1/call/{object}/{method}/{args...}", "/v1/call/board/all/1", "", boardReaders, "x"},
-	{"POST /v1/calls", "/v1/calls", `["board","all"]`, boardReaders, "x"},
+	{"GET /v1/call/{object}/{method}", "/v1/call/board/mine", "", methodUsers, "xy"},
+	{"GET /v1/call/{object}/{method}/{args...}", "/v1/call/board/all/1", "", boardReaders, "xy"},
+	{"POST /v1/calls", "/v1/calls", `["board","all"]`, boardReaders, "xy"},
 	{"POST /v1/calls", "/v1/calls", `{"drop":"none"}`, "DA", ""},
 	{"GET /v1/state/{object}", "/v1/state/board", "", boardReaders, ""},
 	{"GET /v1/state/{object}/{path...}", "/v1/state/board/mine", "", boardReaders, ""},
-	{"GET /v1/watch", "/v1/watch?topic=*", "", "x" + boardReaders, ""},
+	{"GET /v1/watch", "/v1/watch?topic=*", "", "xy" + boardReaders, ""},
 	{"GET /v1/watch/{object}", "/v1/watch/board", "", boardReaders, ""},
 	{"GET /v1/watch/{object}/{path...}", "/v1/watch/board/mine", "", boardReaders, ""},
 	{"GET /v1/mirror/{object}", "/v1/mirror/board", "", boardReaders, ""},
 	{"GET /v1/mirror/{object}/{path...}", "/v1/mirror/board/mine", "", boardReaders, ""},
-	{"GET /v1/live/{object}/{method}", "/v1/live/board/mine", "", methodUsers, "x"},
-	{"GET /v1/live/{object}/{method}/{args...}", "/v1/live/board/all/1", "", boardReaders, "x"},
-	{"POST /v1/live/{object}/{method}", "/v1/live/board/mine?stream=STREAM&item=6", "", methodUsers, "x"},
-	{"POST /v1/live/{object}/{method}/{args...}", "/v1/live/board/all/1?stream=STREAM&item=7", "", boardReaders, "x"},
+	{"GET /v1/live/{object}/{method}", "/v1/live/board/mine", "", methodUsers, "xy"},
+	{"GET /v1/live/{object}/{method}/{args...}", "/v1/live/board/all/1", "", boardReaders, "xy"},
+	{"POST /v1/live/{object}/{method}", "/v1/live/board/mine?stream=STREAM&item=6", "", methodUsers, "xy"},
+	{"POST /v1/live/{object}/{method}/{args...}", "/v1/live/board/all/1?stream=STREAM&item=7", "", boardReaders, "xy"},
 	{"GET /v1/stream", "/v1/stream", "", anyone, ""},
-	{"POST /v1/watch", "/v1/watch?topic=*&stream=STREAM&item=1", "", "x" + boardReaders, ""},
+	{"POST /v1/watch", "/v1/watch?topic=*&stream=STREAM&item=1", "", "xy" + boardReaders, ""},
 	{"POST /v1/watch/{object}", "/v1/watch/board?stream=STREAM&item=2", "", boardReaders, ""},
 	{"POST /v1/watch/{object}/{path...}", "/v1/watch/board/mine?stream=STREAM&item=3", "", boardReaders, ""},
 	{"POST /v1/mirror/{object}", "/v1/mirror/board?stream=STREAM&item=4", "", boardReaders, ""},
@@ -154,7 +162,7 @@ var requests = []struct{ route, path, body, allowed, unaware string }{
 	{"POST /v1/exec", "/v1/exec", `{"source":"return board"}`, "DA", ""},
 	{"POST /v1/exec", "/v1/exec", `{"source":"return board","read_only":true}`, "DA", ""},
 	{"POST /v1/exec", "/v1/exec", `{"source":"return board","dry_run":true}`, "DA", ""},
-	{"POST /v1/session", "/v1/session", "", "xmcCDA", ""},
+	{"POST /v1/session", "/v1/session", "", "xymctPCDA", ""},
 	{"PUT /v1/scripts/{name}", "/v1/scripts/bad.lua", "?", "DA", ""},
 	{"POST /v1/scripts", "/v1/scripts", `{"bad.lua":"?"}`, "DA", ""},
 	{"PUT /v1/objects/{object}", "/v1/objects/new", `{"prototype":"none"}`, "DA", ""},

@@ -89,7 +89,7 @@ func (r *relay) watchOptions() client.WatchOptions {
 	st, spec := r.st, r.st.spec
 	o := client.WatchOptions{
 		Object: spec.Object, Topic: spec.Topic, Timeout: st.o.timeout, UntilDropped: spec.UntilDropped, Sync: new(client.WatchSync),
-		Method: spec.Method, Signals: spec.Signals, Shared: true, From: spec.After,
+		Method: spec.Method, Signals: spec.Signals && spec.Topic != client.TopicAll, Shared: true, From: spec.After,
 		Resume: spec.Start != wire.WatchNow, Heartbeat: time.Duration(spec.HeartbeatMs) * time.Millisecond,
 	}
 	if st.live != nil {

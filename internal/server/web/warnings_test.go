@@ -87,7 +87,7 @@ func TestWarningsField(t *testing.T) {
 		{200, clean, "POST /v1/call/counter/inc", `[1]`, "X-Syncsh-Trace: 1"},
 		{200, clean, "POST /v1/call/kv/set", `["a",[1,null,3]]`, ""},
 		{200, clean, "GET /v1/state/counter/get", "", ""},
-		{200, clean, "POST /v1/exec", `{"source":"return counter:inc(1, 2)","args":[1]}`, ""},
+		{200, clean, "POST /v1/exec", `{"source":"return counter:inc(1)","args":[1]}`, ""},
 	} {
 		var heads []string
 		if c.head != "" {
