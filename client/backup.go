@@ -119,3 +119,24 @@ func (c *Client) beginBackup(ctx context.Context) (wire.Backup, error) {
 	}
 	return b, nil
 }
+
+// RecentLog returns the entries that the connected node has applied after a log index, or the first megabyte of
+// them, as one frame of a backup's log. The frame is empty if there are none. It needs the permission admin.
+//
+// A node keeps only its latest entries in memory, and only if it uploads its log. For others, the error has CodeNotFound.
+func (c *Client) RecentLog(ctx context.Context, after uint64) (frame []byte, err error) {
+	c.mu.Lock()
+	tooOld := c.cur != nil && c.cur.node.Version < wire.RecentLogSince
+	c.mu.Unlock()
+	if tooOld {
+		return nil, &Error{Code: CodeNotFound, Message: "recent log: the node runs an earlier release"}
+	}
+	res, err := c.Exec(ctx, wire.OpRecentLog, Stale, wire.AppendRecentLog(nil, after))
+	if err != nil {
+		return nil, err
+	}
+	if frame, err = wire.DecodeBackupPart(res.Values); err != nil {
+		return nil, unreadable(err)
+	}
+	return frame, nil
+}

@@ -380,6 +380,8 @@ type Alarm = wire.Alarm
 //		Indexes []IndexUsage
 //		// WriteLimit is the memory that a call may now hold for its changes, or 0 if there is no limit.
 //		WriteLimit int64
+//		// Prototypes has the prototype of each object in Objects and Indexes, by which permissions may cover it.
+//		Prototypes map[string]string
 //	}
 //
 //	type ObjectUsage struct {
@@ -426,5 +428,19 @@ type HolderUsage = wire.HolderUsage
 //		EverySeconds float64
 //		Keep         int
 //		Elsewhere    bool // the backup is not in the node's destination
+//
+//		Log *BackupLogStatus // nil if the node never uploads the log
 //	}
 type BackupStatus = wire.BackupStatus
+
+// BackupLogStatus describes the log in the backup destination. Only a node that uploads knows the
+// exposure and the gaps.
+//
+//	type BackupLogStatus struct {
+//		Uploads bool   // the node is uploading now
+//		Index   uint64 // the highest index that is known to be restorable
+//		// ExposureSeconds is the age of the oldest acknowledged call that can't be restored yet, or 0.
+//		ExposureSeconds float64
+//		Gaps            [][2]uint64 // the ranges (after, last] that the log lacks
+//	}
+type BackupLogStatus = wire.BackupLogStatus

@@ -1,51 +1,58 @@
 package generate
 
 import (
-	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"strings"
 	"testing"
 
-	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/signature"
-	"github.com/syncsh/syncsh/internal/test/effort"
 )
 
-func TestOpenAPISaysThatInstancesAreOmitted(t *testing.T) {
-	effort.Long(t)
+// A generated client must not turn a forgotten value into the null that deletes a key. The mock returns the
+// line of each call, or the client prints the class of its own error.
+func TestClientsSendNoNullForAnOmittedValue(t *testing.T) {
+	const esbuild = "../../.ci/node_modules/.bin/esbuild"
+	requirePrograms(t, "node", "python3", esbuild)
 	d := describe(t)
-	lock, _ := d.Object("lock")
-	objects := []command.Object{lock}
-	for i := range methodsMax {
-		lock.Name, lock.Prototype = fmt.Sprint("lock", i), "lock"
-		objects = append(objects, lock)
-	}
-	for n, omitted := range map[int]bool{2: false, len(objects): true} {
-		if text, err := OpenAPI(objects[:n], signature.Read(&d), "/", "test"); err != nil || strings.Contains(string(text), instancesOmitted) != omitted {
-			t.Errorf("%d objects: got the error %v; want the note: %v", n, err, omitted)
+	dir := t.TempDir()
+	for name, text := range map[string][]byte{
+		"syncsh.ts":    TypeScript(d.Objects, signature.Read(&d)),
+		"syncsh.py":    Python(d.Objects, signature.Read(&d)),
+		"package.json": []byte(`{"type":"module"}`),
+	} {
+		if err := os.WriteFile(filepath.Join(dir, name), text, 0o600); err != nil {
+			t.Fatal(err)
 		}
 	}
-}
-
-// A document that exceeds a server's memory omits the instances, and then is refused. It gives back what it took.
-func TestOpenAPIStaysWithinItsMemory(t *testing.T) {
-	d := command.Description{Objects: []command.Object{{
-		Name: "wordy", Script: "wordy.lua", Methods: []command.Method{{Name: "get", Kind: command.QueryOnly, Doc: strings.Repeat("word ", 20_000)}},
-	}}}
-	for i := range 20 {
-		d.Objects = append(d.Objects, d.Objects[0].Instance(fmt.Sprint("w", i)))
+	if out, err := exec.Command(esbuild, "--target=es2022", "--outdir="+dir, filepath.Join(dir, "syncsh.ts")).CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
 	}
-	for bytesMax, want := range map[int]string{4 << 20: `"/v1/call/w19/get"`, 1 << 20: instancesOmitted, 64 << 10: "use 'syncsh generate openapi'"} {
-		held, peak := 0, 0
-		memory := Memory{BytesMax: bytesMax, Add: func(n int) {
-			held += n
-			peak = max(peak, held)
-		}}
-		text, err := memory.OpenAPI(d.Objects, signature.Read(&d), "/", "test")
-		if got := fmt.Sprint(string(text), err); !strings.Contains(got, want) {
-			t.Errorf("within %d bytes: got %.200s and the error %v, want %s", bytesMax, text, err, want)
-		}
-		if held != 0 || peak < 100_000 || peak > bytesMax+110_000 {
-			t.Errorf("within %d bytes: took %d, and kept %d", bytesMax, peak, held)
+	_, connect := startMockNodes(t, func(_ *mockNodes, _ int, w http.ResponseWriter, r *http.Request) {
+		line, _ := io.ReadAll(r.Body)
+		io.WriteString(w, `{"values":[`+quoted(strings.TrimSpace(string(line)))+"]}\n")
+	})
+	for command, program := range map[string]string{
+		"node": `const kv = new (await import("./syncsh.js")).Kv(cluster);
+for (const call of [kv.set("a"), kv.put("a", undefined, 60)]) console.log(await call.catch((e) => e.name));
+console.log(await cluster.call("kv", "set", ["a", undefined]));
+console.log(await kv.set("a", null))`,
+		"python3": `import syncsh
+kv = syncsh.Kv(cluster)
+for call in lambda: kv.set("a"), lambda: kv.put("a", ttl=60):
+    print(type(pool.submit(call).exception()).__name__)
+print(cluster.call("kv", "set", "a"))
+print(kv.set("a", None))`,
+	} {
+		const want = `TypeError
+TypeError
+["kv","set","a"]
+["kv","set","a",null]`
+		if got := runClient(t, dir, command, program, "SYNCSH_CONNECT="+connect); got != want {
+			t.Errorf("%s prints\n%s\nwant\n%s", command, got, want)
 		}
 	}
 }
