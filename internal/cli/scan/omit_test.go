@@ -15,6 +15,7 @@ import (
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/server/service"
+	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
 // smallPage stands in for scan.PageBytes, so that a small table has many pages, and records that exceed one.
@@ -34,12 +35,12 @@ function O:init()
   for i = 1, 60 do self.long[i] = {n = i, pad = ("x"):rep(i == 55 and 100000 or 200)} end
 end`
 
-// A node answers a cursor's queries. After a number of them, it knows neither Omit nor Keys, as if the client had moved to 0.16.
+// A node answers a cursor's queries. If sendsWhole is set, it omits no fields.
 type node struct {
-	client    *client.Client
-	pageBytes int
-	newFor    int
-	received  int // bytes
+	client     *client.Client
+	pageBytes  int
+	sendsWhole bool
+	received   int // bytes
 }
 
 func startNode(t *testing.T) *client.Client {
@@ -56,9 +57,8 @@ func startNode(t *testing.T) *client.Client {
 
 func (n *node) source(ctx context.Context) scan.Source {
 	query := func(query []byte, _ bool) (command.Result, error) {
-		n.newFor--
-		if n.newFor < 0 {
-			query = command.WithPlainPage(query)
+		if n.sendsWhole {
+			query = wiretest.WithoutOmit(query)
 		}
 		d := codec.NewDecoder(query)
 		command.DecodeQueryKind(&d)
@@ -74,20 +74,17 @@ func (n *node) source(ctx context.Context) scan.Source {
 	return scan.Source{Query: query, Post: func(query []byte) { n.client.Exec(ctx, client.OpQuery, client.Stale, query) }}
 }
 
-// compareNodes checks that a read gives the same with an old node, a new one and one after the other. It returns the
-// bytes that the first two have sent.
-func compareNodes(t *testing.T, c *client.Client, pageBytes, moveAfter int, what string, read func(scan.Source) string) (whole, partial int) {
+// compareNodes checks that a read gives the same with whole records and with partial ones. It returns the
+// bytes that were sent for each.
+func compareNodes(t *testing.T, c *client.Client, pageBytes int, what string, read func(scan.Source) string) (whole, partial int) {
 	t.Helper()
-	old := &node{client: c, pageBytes: pageBytes}
-	current := &node{client: c, pageBytes: pageBytes, newFor: 1 << 30}
-	moved := &node{client: c, pageBytes: pageBytes, newFor: moveAfter}
-	want := read(old.source(t.Context()))
-	for name, n := range map[string]*node{"a new node": current, "a move": moved} {
-		if got := read(n.source(t.Context())); got != want {
-			t.Errorf("%s with %s:\n got %.400s\nwant %.400s", what, name, got, want)
-		}
+	reference := &node{client: c, pageBytes: pageBytes, sendsWhole: true}
+	omitting := &node{client: c, pageBytes: pageBytes}
+	want := read(reference.source(t.Context()))
+	if got := read(omitting.source(t.Context())); got != want {
+		t.Errorf("%s:\n got %.400s\nwant %.400s", what, got, want)
 	}
-	return old.received, current.received
+	return reference.received, omitting.received
 }
 
 // search returns all that a search has found, as text.
@@ -129,7 +126,7 @@ func TestSearchFindsTheSameInPartialRecords(t *testing.T) {
 			pick("", "", " | sort name", " | sort n desc", " | limit 9", " | count by name", " | count")
 		limit := []int{0, 3, 20}[random.IntN(3)]
 		bytesMax := []int{500, 1 << 20}[random.IntN(2)]
-		a, b := compareNodes(t, c, smallPage, random.IntN(12), text, func(s scan.Source) string { return search(t, s, "rows", text, limit, bytesMax) })
+		a, b := compareNodes(t, c, smallPage, text, func(s scan.Source) string { return search(t, s, "rows", text, limit, bytesMax) })
 		whole += a
 		partial += b
 	}
@@ -141,7 +138,7 @@ func TestSearchFindsTheSameInPartialRecords(t *testing.T) {
 // A record's size adds to the budget of an expression, even if the node has left out most of it.
 func TestSearchHasTheBudgetOfTheWholeRecord(t *testing.T) {
 	const text = `where n > 53 and n < 57 and #("x"):rep(1600000) > 0`
-	compareNodes(t, startNode(t), scan.PageBytes, 3, text, func(s scan.Source) string {
+	compareNodes(t, startNode(t), scan.PageBytes, text, func(s scan.Source) string {
 		got := search(t, s, "long", text, 0, 0)
 		if !strings.HasPrefix(got, "1 of 60") {
 			t.Errorf("got %.200s, want only the large record to match", got)
@@ -151,7 +148,7 @@ func TestSearchHasTheBudgetOfTheWholeRecord(t *testing.T) {
 }
 
 func TestExportFindsItsColumnsInPartialRecords(t *testing.T) {
-	whole, partial := compareNodes(t, startNode(t), smallPage, 3, "export", func(s scan.Source) string {
+	whole, partial := compareNodes(t, startNode(t), smallPage, "export", func(s scan.Source) string {
 		var out strings.Builder
 		x := importexport.Export{Source: s, Object: "o", Path: command.Path{codec.AppendString(nil, "rows")}}
 		if err := x.CSV(&out); err != nil {

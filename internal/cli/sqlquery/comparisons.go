@@ -8,6 +8,7 @@ import "slices"
 type comparison struct {
 	left, right operand
 	operator    string // "=", "<>" or a test of order
+	inSubquery  bool   // the right operand is the subquery of an IN
 	using       bool   // both operands are a name in the USING of a join
 }
 
@@ -84,10 +85,16 @@ func (s *scope) comparisonsAt(ts tokens) []comparison {
 	case operator.is("is"):
 		return s.comparisonsOfIs(left, rest)
 	case operator.is("between"):
-		return append(s.compare(left, ">=", rest), s.compare(left, "<=", rest.skip(rest.find("and")+1))...)
+		if _, upper := rest.cutOperand(); upper.at(0).is("and") {
+			return append(s.compare(left, ">=", rest), s.compare(left, "<=", upper.skip(1))...)
+		}
 	case operator.is("in") && rest.at(0).is("("):
 		if rest.at(1).beginsSelect() {
-			return s.compare(left, equality, rest)
+			found := s.compare(left, equality, rest)
+			for i := range found {
+				found[i].inSubquery = true
+			}
+			return found
 		}
 		return s.compare(left, equality, rest.inside(0).split(",")...)
 	}
@@ -141,11 +148,34 @@ func (s *scope) compare(left tokens, operator string, others ...tokens) (found [
 	for _, other := range others {
 		right, rest := other.cutOperand()
 		continues := rest.at(0).is(orderings...) || rest.at(0).is("=", "==", "<>", "!=", "is", "in", "like", "between", "not")
-		if left != nil && right != nil && !continues {
+		switch {
+		case left == nil || right == nil || continues:
+		case len(left.rowItems()) > 1 && len(left.rowItems()) == len(right.rowItems()):
+			for i, item := range left.rowItems() {
+				if first, rest := item.cutOperand(); len(rest) == 0 {
+					found = append(found, s.compare(first, operator, right.rowItems()[i])...)
+				}
+			}
+		default:
 			found = append(found, comparison{left: operand{left, s}, right: operand{right, s}, operator: operator})
 		}
 	}
 	return found
+}
+
+// rowItems returns the items of a list in parentheses, such as (a, b).
+func (ts tokens) rowItems() []tokens {
+	if !ts.isEnclosed() || ts.isSubquery() {
+		return nil
+	}
+	return ts.inside(0).split(",")
+}
+
+func (ts tokens) isSubquery() bool { return ts.isEnclosed() && ts.at(1).beginsSelect() }
+
+// isCast reports whether an operand is a cast, possibly in parentheses.
+func (ts tokens) isCast() bool {
+	return ts.isCall("cast") || (ts.isEnclosed() && ts.inside(0).isCast())
 }
 
 // cutOperand splits the tokens after their first operand. It returns nothing if they begin with none.
@@ -154,20 +184,11 @@ func (ts tokens) cutOperand() (first, rest tokens) {
 		for ts.at(i).is(signs...) {
 			i++
 		}
-		if i >= len(ts) || !ts[i].beginsTerm() {
+		if i >= len(ts) || !(ts[i].beginsTerm() || ts[i].is("case")) {
 			return nil, nil
 		}
-		isCall := ts[i].isName() && ts.at(i+1).is("(")
-		isBlob := ts[i].is("x") && ts.at(i+1).kind == stringToken
-		switch {
-		case isCall:
-			i = ts.afterCall(i)
-		case isBlob:
-			i += 2
-		default:
-			i = ts.after(i)
-		}
-		if next := ts.at(i); !next.is(arithmetic...) && !next.is(".", "||", "->", "->>", "collate") {
+		i = ts.afterTerm(i)
+		if next := ts.at(i); !next.is(arithmetic...) && !next.is("||", "->", "->>", "collate") {
 			return ts[:i], ts[i:]
 		}
 	}
@@ -199,12 +220,7 @@ func (ts tokens) isCall(functions ...string) bool {
 
 // isNumeric reports whether an operand is a number or NULL, whatever it reads.
 func (ts tokens) isNumeric() bool {
-	for i, t := range ts.outermost() {
-		if i > 0 && t.is(arithmetic...) && !ts[i-1].is("||", "->", "->>") {
-			return true
-		}
-	}
-	return ts.isCall("count", "sum", "total", "avg", "median", "round", "unixepoch")
+	return ts.at(ts.afterFactor(0)).is(arithmetic...) || ts.isCall("count", "sum", "total", "avg", "median", "round", "unixepoch")
 }
 
 // functionsOfNumbers take numbers, and return a number or NULL.

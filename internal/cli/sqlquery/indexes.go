@@ -31,8 +31,6 @@ const (
 	nestedSteps = 1000
 	// checkSteps is the number of instructions after which the library looks at its context.
 	checkSteps = 1000
-	// heldBytesMax limits the rows that a probation holds back.
-	heldBytesMax = 16 << 20
 )
 
 // A planStep is a line of EXPLAIN QUERY PLAN. The loops of one SELECT have the same parent, and the outer come first.
@@ -86,7 +84,7 @@ func (d *database) answerWithIndexes(conditions []condition, columns []string, o
 	} else if slices.ContainsFunc(d.tables, func(t *table) bool { return t.materialized }) {
 		err = d.indexForJoins(compared)
 	} else if steps := d.stepsPerValue(plan, joined); steps > 0 && !d.tokens.hasUnorderedLimit() {
-		p := &probation{out: out}
+		p := &probation{heldOutput: heldOutput{out: out}}
 		for _, o := range compared {
 			p.steps += steps * int64(o.table.size)
 		}
@@ -244,13 +242,8 @@ var errSlow = errors.New("the query needs indexes")
 // and its context, which is the only way that the library offers to follow a statement's progress.
 type probation struct {
 	context.Context
-	out   Output
-	steps int64 // that remain
-
-	columns  []string
-	rows     [][][]byte
-	bytes    int
-	released bool // the output has begun, so the query must run to its end
+	heldOutput
+	steps int64 // that remain; once the output is released, the query must run to its end
 }
 
 func (p *probation) run(d *database, columns []string) error {
@@ -259,7 +252,7 @@ func (p *probation) run(d *database, columns []string) error {
 	switch err := d.answer(columns, p); {
 	case errors.Is(err, sqlite3.INTERRUPT) && p.Context.Err() == nil:
 		return errSlow
-	case err != nil, p.released:
+	case err != nil:
 		return err
 	}
 	return p.release()
@@ -273,40 +266,7 @@ func (p *probation) Err() error {
 	return p.Context.Err()
 }
 
-func (p *probation) Columns(names []string) error {
-	p.columns = names
-	return nil
-}
-
 func (p *probation) Row(values [][]byte) error {
-	const sliceBytes = 32
-	if p.released {
-		return p.out.Row(values)
-	}
 	p.steps += checkSteps // the library also looks at its context for each row
-	row := make([][]byte, len(values))
-	for i, value := range values {
-		row[i] = slices.Clone(value)
-		p.bytes += sliceBytes + len(value)
-	}
-	p.rows = append(p.rows, row)
-	p.bytes += sliceBytes
-	if p.bytes > heldBytesMax {
-		return p.release()
-	}
-	return nil
-}
-
-func (p *probation) release() error {
-	p.released = true
-	if err := p.out.Columns(p.columns); err != nil {
-		return err
-	}
-	for _, row := range p.rows {
-		if err := p.out.Row(row); err != nil {
-			return err
-		}
-	}
-	p.rows = nil
-	return nil
+	return p.heldOutput.Row(values)
 }

@@ -125,7 +125,7 @@ func (d *database) reuseTable(name tableName) error {
 	}
 	for _, object := range whole.members {
 		_, err := d.cursor.VisitPage(object, command.PageQuery{})
-		if err != nil && !scan.IsNoObject(err) {
+		if err != nil && !scan.IsNoObject(err) && !scan.IsDenied(err) { // a new copy reports a denial that lasts
 			return err
 		}
 		if err != nil || d.cursor.Index() != whole.index {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/test/effort"
+	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
 // parcels has two tables of several pages. Some fields, spellings and kinds of row appear only after the first.
@@ -18,14 +19,14 @@ for i = 1, 300 do
 end`
 
 // asker returns a function that gives a query's columns and rows, or its error, and how many later pages it has read.
-// If isOld is set, the node behaves like 0.16.
-func (f *fixture) asker(k *keeper, isOld bool) func(text string) (string, int) {
+// If sendsWhole is set, the node omits no fields.
+func (f *fixture) asker(k *keeper, sendsWhole bool) func(text string) (string, int) {
 	f.t.Cleanup(k.discard)
 	return func(text string) (_ string, laterPages int) {
 		source := f.source()
 		source.Query = func(query []byte, continues bool) (command.Result, error) {
-			if isOld {
-				query = command.WithPlainPage(query)
+			if sendsWhole {
+				query = wiretest.WithoutOmit(query)
 			}
 			laterPages += min(len(pageQuery(query).Key), 1)
 			return f.source().Query(query, continues)

@@ -59,7 +59,7 @@ func (d *database) addTable(missing string) error {
 func (d *database) locate(object string, t *table) (command.Path, command.TablePage, error) {
 	for _, path := range t.paths() {
 		page, err := d.cursor.Visit(object, path)
-		if scan.IsNoObject(err) && coversInstances(t.schema) { // it is listed in an earlier or later version
+		if d.isAbsent(object, err) && coversInstances(t.schema) { // it is listed in an earlier or later version
 			break
 		}
 		if err != nil || page.Scalar == nil {

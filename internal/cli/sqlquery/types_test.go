@@ -12,10 +12,33 @@ self.u = {{id = 7}}`
 
 const refused = "! can't compare"
 
-// Each query is refused, and has the right answer once the advice has been followed.
+var replacement = regexp.MustCompile(`^! can't compare .* write (.*) instead of (.*)`)
+
+// followAdvice checks that a query is refused, and has the right answer once each refusal's advice has been followed.
+// A replacement applies to the last occurrence of its text.
+func (f *fixture) followAdvice(text, want string) {
+	f.t.Helper()
+	const stepsMax = 3
+	for step := range stepsMax {
+		got := f.ask(text)
+		m := replacement.FindStringSubmatch(got)
+		if m == nil && step == 0 {
+			f.t.Errorf("%s: got %s, want a refusal", text, got)
+		}
+		if m == nil {
+			break
+		}
+		if len(f.rows) > 0 {
+			f.t.Errorf("%s: the refusal came after the rows %q", text, f.rows)
+		}
+		at := strings.LastIndex(text, m[2])
+		text = text[:at] + m[1] + text[at+len(m[2]):]
+	}
+	f.check(text, want)
+}
+
 func TestAdviceForMixedTypesWorks(t *testing.T) {
 	f := newFixture(t, "a", loans)
-	advice := regexp.MustCompile(`^! can't compare .* write (.*) instead of (.*)`)
 	for from, want := range map[string]string{
 		"a.t where due > 0 and due < strftime('%s', 'now')":                           "7",
 		"a.t where due between 0 and '2026-01-01'":                                    "7",
@@ -30,27 +53,96 @@ func TestAdviceForMixedTypesWorks(t *testing.T) {
 		"a.t left join a.u on u.id = t.id where u.id":                                 "7",
 		"a.t where t.id in (select id from a.u)":                                      "7",
 		"(with w as (select n, price cost from a.t) select n from w where cost > 50)": "8",
+		"a.t where typeof(n) = 'integer' and price > 50":                              "8",
+		"a.t where n = 7 or price < 50":                                               "7",
+		"a.t where (n, price) = (7, 9)":                                               "7",
+		"a.t where $n > '5'":                                                          "7;8",
 	} {
-		text := "select n from " + from
-		got := f.ask(text)
-		m := advice.FindStringSubmatch(got)
-		if m == nil {
-			t.Errorf("%s: got %s, want a refusal", text, got)
-			continue
-		}
-		at := strings.LastIndex(text, m[2])
-		f.check(text[:at]+m[1]+text[at+len(m[2]):], want)
+		f.followAdvice("select n from "+from, want)
 	}
 	f.check("select n from a.t join a.u using (id)", "! join on u.id = t.id, and write t.id + 0 instead of t.id")
+	f.check("select n from a.t join a.u on u.id = t.id + 0", "7")
 }
 
-func TestQueryMayAllowForBothTypes(t *testing.T) {
+// These values are known only while the query runs.
+func TestComputedValuesAreCheckedForMixedTypes(t *testing.T) {
 	f := newFixture(t, "a", loans)
-	for _, where := range []string{
-		"id = 7 or id = '7'", "n in (7, '7')", "id <> 8 and id <> '8'", "id = $n or id = cast($n as text)",
-		"exists (select 1 from a.u where u.id = t.id or u.id = t.id + 0)",
+	for text, want := range map[string]string{
+		"select n from a.t where coalesce(price, 0) > 50":                                                        "8",
+		"select n from a.t where 50 < case when n + 1 > 0 then price end":                                        "8",
+		"select n from a.t where 7 = ifnull(id, 0)":                                                              "7",
+		"select n from a.t where iif(n, price, 0) > coalesce(50, 0)":                                             "8",
+		"select first_value(price) over (order by n) > 50 from a.t":                                              "0;0",
+		"select 50 < first_value(price) over (order by n) from a.t":                                              "0;0",
+		`select key from json_each('["3", "10"]') where value > 5`:                                               "1",
+		"with w as (select n, substr(price, 1, 2) p from a.t) select n from w where p > 50":                      "8",
+		"with w as (select n, strftime('%Y', due, 'unixepoch') y from a.t) select n from w where y || '' = 1970": "7",
+		"select n from (select n, price from a.t union select 1, '1') where price > 50":                          "8",
 	} {
-		f.check("select n from a.t where "+where, "7")
+		f.followAdvice(text, want)
+	}
+}
+
+func TestColumnsOfBothTypesAreChecked(t *testing.T) {
+	f := newFixture(t, "a", `self.t = {
+		{n = 1, due = 9, fee = 9, name = "zoe", at = 1767312000, size = 3},
+		{n = 2, due = "", fee = "n/a", name = 42, at = "2020-01-01", size = "1,200"},
+		{n = 3, due = 2, fee = "2", name = "al", at = "2026-02-01"},
+	}
+	self.k = {[1] = "number", ["1"] = "text"}`)
+	for where, want := range map[string]string{
+		"due > 5": "1", "5 < due": "1", "fee > 5": "1", "name > 'm'": "1", "due > ''": "1;3", "at > 1767225600": "1;3",
+		"due > (select min(n) + 4 from a.t)": "1",
+	} {
+		f.followAdvice("select n from a.t where "+where, want)
+	}
+	f.check("select n from a.t where size > 5", "! rewrite it with replace or substr, and add 0")
+	f.check("select n from a.t where replace(size, ',', '') + 0 > 5", "2")
+
+	// A query may keep the types apart.
+	f.check("select n from a.t where typeof(due) = 'integer' and due > 5", "1")
+	f.check("select n from a.t where due <> '' and due > 5", "1")
+	f.check("select n from (select * from a.t where typeof(due) = 'integer') where due > 5", "1")
+	f.check("select count(*) filter (where typeof(due) = 'integer' and due > 5) from a.t", "1")
+	f.check("select n from a.t where due >= due", "1;2;3")
+	f.check("select _value from a.k where _key = 1", `"number"`)
+	f.check("select _value from a.k where _key = '1'", `"text"`)
+}
+
+// A guard changes no answer, and fits every form of an operand.
+func TestSoundComparisonsRun(t *testing.T) {
+	f := newFixture(t, "a", loans+" self.none = {}")
+	for text, want := range map[string]string{
+		"select n from a.t where (n, due) > (7, 5)":                                                        "8",
+		"select n from a.t where (n, due) > (select 7, 5)":                                                 "8",
+		"select n from a.t where (n, due) in (select 7, 5)":                                                "7",
+		"select n from a.t where 7 in (select coalesce(id, 0) from a.u)":                                   "7;8",
+		"select n from a.t where cast(price as real) > '50'":                                               "8",
+		"select n from a.t where coalesce(n, 0) between case when n and due then 8 end and 9":              "8",
+		"select n from a.t where ('B' || n) collate nocase > 'a'":                                          "7;8",
+		"select n from a.t where 'B' || n collate nocase > coalesce(id, '') -- a comment":                  "7;8",
+		"select n > lag(n) over w from a.t window w as (order by n)":                                       "null;1",
+		"select coalesce(n, 0) > 7 late, count(*) from a.t group by coalesce(n, 0) > 7":                    "0,1;1,1",
+		`select "ifnull(n, 0) > 7" from (select ifnull(n, 0) > 7 from a.t)`:                                "0;1",
+		"select count(*) from a.t left join a.none on 1 where (t.id < none._key) is null":                  "2",
+		"select n from a.t where coalesce(id, '') <> ''":                                                   "7;8",
+		"with recursive c(i) as (select 1 union all select i + 1 from c where i < 3) select max(i) from c": "3",
+	} {
+		f.check(text, want)
+	}
+}
+
+// Trying both types is refused too. The advice is to cast both sides.
+func TestQueryThatTriesBothTypes(t *testing.T) {
+	f := newFixture(t, "a", loans)
+	for where, advised := range map[string]string{
+		"id = 7 or id = '7'":                    "cast(id as text) = cast(7 as text)",
+		"n in (7, '7')":                         "cast(n as text) in (cast(7 as text))",
+		"id <> 8 and id <> '8'":                 "cast(id as text) <> cast(8 as text)",
+		"n = $text_07 or id = cast($n as text)": "cast(n as text) = cast($text_07 as text) or id = cast($n as text)",
+	} {
+		f.check("select n from a.t where "+where, "! to allow for both types, cast both sides as text")
+		f.check("select n from a.t where "+advised, "7")
 	}
 }
 
@@ -66,6 +158,7 @@ func TestQueryMayGuardAgainstPlaceholders(t *testing.T) {
 		"length($text_) = 0 or n >= $text_":                              "7;8",
 		"case when 0 < length(trim($text_)) then n >= $text_ else 1 end": "7;8",
 
+		"n >= $text_all or $text_all = 'all'":                       refused,
 		"$z = 0 or id = $z":                                         refused,
 		"$z in (0, null) or id = $z":                                refused,
 		"length($text_) = 1 or n >= $text_":                         refused,
@@ -85,7 +178,8 @@ func TestAdviceForTextThatIsNoNumber(t *testing.T) {
 	f := newFixture(t, "a", `self.t = {{n = 1, d = "2999-01-05", due = ""}, {n = 2, d = "2001-03-01", due = ""}}`)
 	const quoteDate = "! a quoted date, such as '2026-01-01' or date('now', '-7 days')"
 	for where, want := range map[string]string{
-		"n >= $text_all":             "! that text spells no number",
+		"n >= $text_all":             "! that text spells no number; to treat it as NULL, write $text_all + 0 instead of $text_all",
+		"n >= $text_all + 0":         "",
 		"n >= $text_":                "! write nullif($text_, '') instead of $text_",
 		"n >= nullif($text_, '')":    "",
 		"due > 5":                    "! write nullif(due, '') instead of due",
@@ -125,13 +219,14 @@ func TestStatistics(t *testing.T) {
 }
 
 // The advice corrects one comparison at a time. The query stays refused until all are corrected.
-func TestCorrectedComparisonDoesNotExcuseAnotherSelect(t *testing.T) {
+func TestCorrectedComparisonDoesNotExcuseAnother(t *testing.T) {
 	f := newFixture(t, "a", loans)
 	const ids = "(select n from a.t where %s = 7)"
 	for format, want := range map[string]string{
 		"select 'a' from a.t where %s = 7 union select 'b' from a.t where %s = 7":                         `"a";"b"`,
 		"select n from a.t where %s = 7 and due > 0 intersect select n from a.t where %s = 7 and due < 9": "7",
 		"select (select count(*) from a.t where %s > 7), n from a.t where %s > 7":                         "1,8",
+		"select sum(%s > 7), count(*) from a.t where %s > 7":                                              "1,1",
 		"with w as " + ids + " select n from w join a.t using (n) where %s = 7":                           "7",
 		"select n from a.t where n in " + ids + " or n - 1 in " + ids:                                     "7;8",
 		"select n - " + ids + " from a.t where n > " + ids:                                                "1",
@@ -139,26 +234,6 @@ func TestCorrectedComparisonDoesNotExcuseAnotherSelect(t *testing.T) {
 		f.check(fmt.Sprintf(format, "id + 0", "id"), refused)
 		f.check(fmt.Sprintf(format, "id", "id + 0"), refused)
 		f.check(fmt.Sprintf(format, "id + 0", "id + 0"), want)
-	}
-}
-
-func TestAlternativesMayTryBothTypes(t *testing.T) {
-	f := newFixture(t, "a", loans)
-	for format, want := range map[string]string{
-		"%s union %s order by 1":                                  "7",
-		"%s union all %s":                                         "7",
-		"select n from a.t except %s except %s":                   "8",
-		"select n from a.t where n in (%s) or n in (%s)":          "7",
-		"select 1 where exists (%s) or exists (%s)":               "1",
-		"select n from a.t where n not in (%s) and n not in (%s)": "8",
-		"select coalesce((%s), (%s))":                             "7",
-	} {
-		for _, where := range []string{"id = 7", "id in (7, 9)"} {
-			number := "select n from a.t where " + where
-			text := regexp.MustCompile(`\d`).ReplaceAllString(number, "'$0'")
-			f.check(fmt.Sprintf(format, number, text), want)
-			f.check(fmt.Sprintf(format, text, number), want)
-		}
 	}
 }
 
@@ -177,23 +252,6 @@ func TestAggregatesAreCheckedForMixedTypes(t *testing.T) {
 	}
 }
 
-func TestOneParameterMaySearchIdsAndCodes(t *testing.T) {
-	f := newFixture(t, "a", `self.t = {{n = 7, zip = "01234"}, {n = 8, zip = "7"}, {n = 9, zip = "9007199254740993"}}`)
-	for where, want := range map[string]string{
-		"n = $text_01234 or zip = cast($text_01234 as text)":                       "7",
-		"n = $text_012 or zip like cast($text_012 as text) || '%'":                 "7",
-		"n = $text_9007199254740993 or zip = cast($text_9007199254740993 as text)": "9",
-		"n = $q or zip = cast($q as text)":                                         "7;8",
-
-		"n = $text_007": refused,
-		"n = $text_7 or zip = cast($text_7 as text)":      refused,
-		"n >= $text_007 or zip = cast($text_007 as text)": refused,
-		"n = $text_007 or zip = cast($q as text)":         refused,
-	} {
-		f.check("select n from a.t where "+where, want)
-	}
-}
-
 func TestAdviceForYearsAndUnixTimes(t *testing.T) {
 	f := newFixture(t, "a", `self.t = {{n = 1, at = 0, ms = 0}, {n = 2, at = 1.75e9, ms = 1.75e12}, {n = 3000, at = 1.79e9, ms = 1.79e12}}`)
 	for _, c := range []struct{ column, text, advised string }{
@@ -208,4 +266,10 @@ func TestAdviceForYearsAndUnixTimes(t *testing.T) {
 		f.check(query+c.text, "! write "+c.advised+" instead of "+c.text)
 		f.check(query+c.advised, "3000")
 	}
+}
+
+func TestQueryThatCallsTheChecksItself(t *testing.T) {
+	f := newFixture(t, "a", loans)
+	f.check("select syncsh_compared(9, 1, 1) from a.t where coalesce(n, 0) > 1", "! no such function")
+	f.check("select syncsh_time(), syncsh_time('strftime')", "null,null")
 }

@@ -1,0 +1,53 @@
+package scan
+
+// The built-in ledger converts the payments of its earlier versions in the background. Until that ends, its table
+// payments lacks those in its field unconverted, so a report on it would be short.
+
+import (
+	"bytes"
+	"fmt"
+
+	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/command"
+)
+
+var paymentsKey = codec.AppendString(nil, "payments")
+
+// RequireComplete returns an error if a path is that of a ledger's payments, and those are being converted in the
+// cursor's version. For such a path, it selects and retains that version.
+func (c *Cursor) RequireComplete(path command.Path) error {
+	if len(path) != 1 || !bytes.Equal(path[0], paymentsKey) {
+		return nil
+	}
+	if _, err := c.Retain(c.object); err != nil {
+		return err
+	}
+	left, converting, err := unconverted(c.page)
+	if err == nil && converting {
+		return fmt.Errorf("%s.payments is incomplete while the ledger converts its older payments, %d left; try again later, or see 'syncsh timers' if that number stays",
+			c.object, left)
+	}
+	return err
+}
+
+// Unconverted reports whether an object is a ledger that is converting its payments, and how many are left.
+func (s Source) Unconverted(object string) (left int, converting bool, err error) {
+	return unconverted(func(q command.PageQuery) (command.TablePage, error) {
+		q.Object = object
+		return s.Peek(q)
+	})
+}
+
+// unconverted knows a ledger by its fields, so that it covers a copy of the script too.
+func unconverted(read func(command.PageQuery) (command.TablePage, error)) (left int, converting bool, err error) {
+	for _, name := range []string{"unconverted", "pages", "order", "accounts"} {
+		page, err := read(command.PageQuery{Path: command.Path{codec.AppendString(nil, name)}})
+		if err != nil || page.Scalar != nil {
+			return 0, false, err
+		}
+		if name == "unconverted" {
+			left = page.Size
+		}
+	}
+	return left, true, nil
+}
