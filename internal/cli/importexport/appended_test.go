@@ -2,12 +2,12 @@ package importexport
 
 import "testing"
 
-// The import stops where an appended file has its columns in another order.
+// The import is refused if an appended file has its columns in another order.
 func TestAppendedFileInAnotherOrder(t *testing.T) {
 	const stop = "this row repeats the header in line 1 in another order"
 	checkRows(t, []rowsCase{
-		{"sku,price,qty\na,250,3\nsku,qty,price\nb,4,990\n", Options{}, `[{"sku":"a","price":"250","qty":"3"}] ! line 3: ` + stop},
-		{"name,city\nann,Oslo\ncity,name\nRome,bob\n", Options{}, `[{"name":"ann","city":"Oslo"}] ! line 3: ` + stop},
+		{"sku,price,qty\na,250,3\nsku,qty,price\nb,4,990\n", Options{}, "! line 3: " + stop},
+		{"name,city\nann,Oslo\ncity,name\nRome,bob\n", Options{}, "! line 3: " + stop},
 		{"name,city\n\ufeffCity,Name,\nRome,bob,\n", Options{}, "! line 2: " + stop},
 		{",name,city\n,city,name\n0,Rome,bob\n", Options{}, "! line 2: " + stop},
 		{"Users\nname,city\ncity,name\n", Options{HeaderLine: 2}, "! line 3: this row repeats the header in line 2"},

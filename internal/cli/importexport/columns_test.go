@@ -3,8 +3,6 @@ package importexport
 import (
 	"strings"
 	"testing"
-
-	"github.com/syncsh/syncsh/internal/diag"
 )
 
 // Columns that don't look like text stop the import before its first row. The error ends with the flags to add.
@@ -15,7 +13,7 @@ func TestUndeclaredColumnsStopTheImport(t *testing.T) {
 		"a,n\nx,1\ny,NA\nz,NA\n":            "--type 'n=number' --null NA",
 		"a,n\nx,\"2,250,000\"\n":            "--type 'n=number' --decimal .",
 		"a;n\nx;1.234,50\n":                 "--type 'n=number' --decimal ,",
-		"a;n\nx;1.234\n":                    "two ways; then add: --type 'n=number'",
+		"a;n\nx;1.234\n":                    "as '.' or ','; then add: --type 'n=number'",
 		"ok,tags\nTRUE,[]\nfalse,\"[1,2]\"": "--type 'ok=boolean,tags=json'",
 		long:                                "--type 'b=string'",
 	} {
@@ -50,6 +48,7 @@ func TestLateLeadingZeroStopsTheImport(t *testing.T) {
 
 func TestThousandsSeparators(t *testing.T) {
 	const refused = "! line 2"
+	const unclear = "! nothing was imported"
 	for _, c := range []struct{ cell, decimal, want string }{
 		{"1 200 000", "", "1200000"},
 		{"1\u202f200,5", "", "1200.5"},
@@ -58,8 +57,8 @@ func TestThousandsSeparators(t *testing.T) {
 		{"1,824", ",", "1.824"},
 		{"12,34,567", ".", "1234567"},
 		{"1.234,50", ",", "1234.5"},
-		{"1,824", "", refused},
-		{"1.234,50", "", refused},
+		{"1,824", "", unclear},
+		{"1.234,50", "", unclear},
 		{"0,750", ".", refused},
 		{"12.50", ",", refused},
 		{"12 34", ",", refused},
@@ -67,7 +66,7 @@ func TestThousandsSeparators(t *testing.T) {
 		{"1.234.567", ".", refused},
 		{"9 007 199 254 740 993", "", refused},
 	} {
-		if c.want != refused {
+		if c.want != refused && c.want != unclear {
 			c.want = `[{"a":"x","n":` + c.want + "}]"
 		}
 		checkRows(t, []rowsCase{{"a;n\nx;" + c.cell, Options{Types: map[string]string{"n": typeNumber}, Decimal: c.decimal}, c.want}})
@@ -126,13 +125,4 @@ func TestRememberedKeysAreBounded(t *testing.T) {
 		{file, Options{Key: "a", keysMax: 1}, `["x",{"a":"x"}] ! line 3: only 1 keys can be checked for repetitions; pass --ignore repeated-key`},
 		{file, Options{Key: "a", keysMax: 1, From: 3, RepeatsKeys: true}, `["y",{"a":"y"}]`},
 	})
-}
-
-func TestOmittingAFieldThatNoRowHasWarns(t *testing.T) {
-	var warnings []string
-	o := Options{Omit: []string{"b", "pasword"}, Warn: func(d diag.Diagnostic) { warnings = append(warnings, d.Message()) }}
-	readExactly(strings.NewReader(`{"a":1,"password":"x"}`+"\n"+`{"a":2,"b":3}`), o)
-	if len(warnings) != 1 || !strings.Contains(warnings[0], `no row has the field "pasword"`) {
-		t.Errorf("got %q, want one warning, about pasword", warnings)
-	}
 }

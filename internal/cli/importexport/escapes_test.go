@@ -51,6 +51,6 @@ func TestAdviceOnEscapes(t *testing.T) {
 		{"\"a\",\"b\"\n\"1\",\"2\"\n", Options{Quoting: QuotingBackslash}, "! the header in line 1 is in quotes, which --quoting backslash takes as text; pass --quoting csv-backslash"},
 		{"a,b\n\"1\",\"2\"\n", Options{Quoting: QuotingBackslash}, `[{"a":"\"1\"","b":"\"2\""}]`},
 		{"a,b\nx\\\ny,2\n", Options{}, "! line 2: too few cells: found 1, expected 2 as in the header in line 1; if backslashes protect"},
-		{"a,b\n\"x\\\ny\",1\n\"z\\\",2\n", Options{Quoting: QuotingCSVBackslash}, `[{"a":"x\ny","b":"1"}] ! line 4: extraneous or missing "`},
+		{"a,b\n\"x\\\ny\",1\n\"z\\\",2\n", Options{Quoting: QuotingCSVBackslash}, `! line 4: extraneous or missing "`},
 	})
 }

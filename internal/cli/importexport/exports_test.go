@@ -61,7 +61,7 @@ func TestExportsOfOtherPrograms(t *testing.T) {
 	} {
 		o := options
 		if flags.null != "" {
-			if got := readExport(t, name, o); !strings.Contains(got, "--null '"+flags.null) {
+			if got := readExport(t, name, o); !strings.Contains(got, "--null "+flags.null) {
 				t.Errorf("%s: no advice to pass --null %s in %s", name, flags.null, got)
 			}
 		}

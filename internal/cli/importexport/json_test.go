@@ -35,11 +35,13 @@ func TestJSONArrays(t *testing.T) {
 func TestObjectThatSpansLines(t *testing.T) {
 	const feature = `{"type":"Feature","geometry":null,"properties":{"id":1}}`
 	const advice = "! line 1: the object continues on the next line, but JSON Lines has one object per line; " +
-		"pass --format json if each object is a row; if the rows are in a field, as in GeoJSON, extract them: jq -c '.features[]'"
+		"pass --format json if each object is a row; if the rows are in a field, as in GeoJSON, name it with --rows"
+	lines := Options{Format: JSONLines}
 	checkRows(t, []rowsCase{
-		{`{"type":"FeatureCollection","features":[` + "\n" + feature + "\n]}\n", Options{}, advice},
-		{`{"type":"FeatureCollection",` + "\r\n\r\n" + `"features":[` + feature + "]}", Options{}, advice},
-		{"{\n" + `"features":[` + feature + "]}", Options{}, advice},
+		{`{"a":[` + "\n1]}", Options{}, advice},
+		{`{"type":"FeatureCollection","features":[` + "\n" + feature + "\n]}\n", lines, advice},
+		{`{"type":"FeatureCollection",` + "\r\n\r\n" + `"features":[` + feature + "]}", lines, advice},
+		{"{\n" + `"features":[` + feature + "]}", lines, advice},
 		{`{"a":[` + "\n1]}", Options{Format: JSON}, `[{"a":[1]}]`},
 		{feature + "\n", Options{}, `[{"geometry":null,"properties":{"id":1},"type":"Feature"}]`},
 
@@ -126,8 +128,8 @@ func TestLongIntegersInJSON(t *testing.T) {
 		{`{"id":9007199254740993}`, Options{Key: "id"}, tooLarge},
 		{`{"id":9007199254740993}`, withParams("row {id: number}"), tooLarge},
 		{`{"id":9007199254740992}`, withParams("row {id: integer}"), `[{"id":9007199254740992}]`},
-		{`{"ids":[{"a":9007199254740992}]}`, Options{}, `[{"ids":[{"a":9007199254740992}]}]`},
-		{`{"ids":[{"a":9007199254740993}]}`, Options{}, nested},
+		{`{"ids":[{"a":9007199254740992}]}`, Options{Format: JSONLines}, `[{"ids":[{"a":9007199254740992}]}]`},
+		{`{"ids":[{"a":9007199254740993}]}`, Options{Format: JSONLines}, nested},
 		{`{"$key":9007199254740993,"$value":1}`, Options{}, nested},
 		{`{"m":{"$map":[[1,9007199254740993]]}}`, Options{}, nested},
 		{`{"m":{"$map":[[9007199254740993,1]]}}`, Options{}, "! line 1: invalid JSON: numbers are 64-bit floats"},

@@ -1,0 +1,40 @@
+package importexport
+
+import (
+	"strings"
+	"testing"
+)
+
+// A first row that looks like data is refused. Either remedy then imports the file.
+func TestFirstRowThatLooksLikeData(t *testing.T) {
+	for _, column := range [][2]string{
+		{"100", "200"}, {"-1.5e3", ".5"}, {"$12.50", "$3"}, {"9.90 €", "3 €"}, {"5%", "7%"}, {"TRUE", "false"},
+		{"2024-01-01", "2024-01-02"}, {"2024-01-01 10:00:00+00", ""}, {"1985", "1990"},
+		{"ann@x.org", "bob@x.org"}, {"https://x.org", ""}, {"123e4567-e89b-12d3-a456-426614174000", ""}, {"Oslo", "Oslo"},
+	} {
+		file := "ann," + column[0] + "\nbob," + column[1] + "\n"
+		refusal := `! nothing was imported, because "` + column[0] + `" in line 1 looks like data, not like the name of a column; ` +
+			"add a header row, or pass --header-line 1 "
+		if got := readExactly(strings.NewReader(file), Options{}); !strings.HasPrefix(got, refusal) {
+			t.Errorf("%q: got %s, want %s", file, got, refusal)
+		}
+		if got := readRows(strings.NewReader("name,value\n"+file), Options{}); strings.Count(got, `"name":`) != 2 {
+			t.Errorf("%q with a header: got %s, want both rows", file, got)
+		}
+		if got := readRows(strings.NewReader(file), Options{HeaderLine: 1}); !strings.Contains(got, `"ann":"bob"`) {
+			t.Errorf("%q with --header-line: got %s, want the second row", file, got)
+		}
+	}
+}
+
+func TestHeadersThatNeedNoFlag(t *testing.T) {
+	checkRows(t, []rowsCase{
+		{"land,2025,2026-01\nChile,2000,2\nPeru,3,4\n", Options{}, `[{"land":"Chile","2025":"2000","2026-01":"2"}] [{"land":"Peru","2025":"3","2026-01":"4"}]`},
+		{"name,2nd line,%,$\nann,x,y,z\n", Options{}, `[{"name":"ann","2nd line":"x","%":"y","$":"z"}]`},
+		{"a,b\nx,y\na,b\nb,z\n", Options{}, `[{"a":"x","b":"y"}] [{"a":"b","b":"z"}]`},
+
+		// A flag that names a column confirms the header.
+		{"id,100\na,x\n", Options{Key: "id"}, `["a",{"id":"a","100":"x"}]`},
+		{"id,100\na,x\n", Options{Omit: []string{"id"}}, `[{"100":"x"}]`},
+	})
+}
