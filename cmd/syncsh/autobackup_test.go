@@ -4,6 +4,7 @@ package main
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -70,14 +71,14 @@ func backUpLoseRestore(t *testing.T, backupLocation string, env []string) {
 	first.Kill()
 
 	expect(locationPattern+`/named\.snap: ok`, "verify", backupLocation+"/named.snap")
-	expect(newest+`: ok`, "verify", backupLocation)
-	expect(`restored `+newest, "restore", backupLocation, "--data", data, "--name", "n1", "--addr", addr)
+	expect(`(?s)`+newest+`: state after .*: ok\n$`, "verify", backupLocation)
+	expect(fmt.Sprintf(`: the state after index %d,`, status.Backup.Index), "restore", backupLocation, "--data", data, "--name", "n1", "--addr", addr)
 	if left, _ := filepath.Glob(filepath.Join(filepath.Dir(data), "*")); len(left) != 1 {
 		t.Errorf("restore left %v", left)
 	}
 	startNodeWith(t, env, "--addr", addr, "--data", data).AwaitLine(t, "msg=ready")
 	expect(`^42\n`, "call", "counter", "get")
 	expect(`^43\n`, "call", "counter", "inc")
-	expect(`loaded 1 object and 0 timers from `+newest, "load", backupLocation, "counter", "--replace")
+	expect(`loaded 1 object and 0 timers from `+locationPattern, "load", backupLocation, "counter", "--replace")
 	expect(`^42\n`, "call", "counter", "get")
 }

@@ -22,7 +22,7 @@ func TestContrib(t *testing.T) {
 		found := assignment.FindAllStringSubmatch(string(text), -1)
 		for _, m := range found {
 			name := strings.ToLower(strings.ReplaceAll(m[1], "_", "-"))
-			if name == "connect" || name == "ca-file" { // these are for clients
+			if name == "connect" || name == "ca-file" || name == "to" { // these are for clients
 				continue
 			}
 			if err := newNode().Flags().Set(name, m[2]); err != nil && m[2] != "" {

@@ -66,6 +66,8 @@ func (s gatedStore) Warnings() []string {
 	return backup.SettingsWarnings(s.Store)
 }
 
+func (s gatedStore) Sub(name string) backup.Store { return gatedStore{s.Store.Sub(name)} }
+
 func (s gatedStore) List(ctx context.Context) ([]backup.File, error) {
 	faults.Backups.Pass()
 	return s.Store.List(ctx)

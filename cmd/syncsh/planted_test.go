@@ -354,7 +354,8 @@ func TestPlantedFaultsRestore(t *testing.T) {
 	c.run("backup", backups)
 	bootstrappedByMistake := newFaultCluster(t, 1, node.Config{})
 	bootstrappedByMistake.run("backup", filepath.Join(backups, "other.snap"))
-	c.check(refused(2, `backups of 2 clusters`, backups))
+	c.check(checkFaultReported(2, `backups of 2 clusters`, "restore", backups, "--data", target, "--name", "n1"))
+	c.check(checkFaultReported(0, `name one of those 2`, "verify", backups))
 }
 
 func TestPlantedFaultsStatusAndDoctor(t *testing.T) {

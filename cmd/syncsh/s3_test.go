@@ -25,15 +25,17 @@ type s3Commands struct {
 	addr string
 }
 
-// expect runs a command, and checks its exit code and its output.
-func (c s3Commands) expect(code int, pattern string, args ...string) {
+// expect runs a command, and checks its exit code and its output. It returns what the pattern matches.
+func (c s3Commands) expect(code int, pattern string, args ...string) string {
 	c.t.Helper()
 	cmd := exec.Command("syncsh", args...)
 	cmd.Env = slices.Concat(os.Environ(), c.env, []string{"SYNCSH_CONNECT=" + c.addr, "SYNCSH_TIMEOUT=" + wiretest.Patience.String()})
 	out, _ := cmd.CombinedOutput()
-	if got := cmd.ProcessState.ExitCode(); got != code || !regexp.MustCompile(pattern).Match(out) {
+	match := regexp.MustCompile(pattern).Find(out)
+	if got := cmd.ProcessState.ExitCode(); got != code || match == nil {
 		c.t.Fatalf("syncsh %v: exit code %d and\n%s\nwant %d and a match for %s", args, got, out, code, pattern)
 	}
+	return string(match)
 }
 
 // The commands tell a download or a listing that has failed from a corrupt or missing backup.
@@ -104,9 +106,9 @@ func TestS3BucketSettings(t *testing.T) {
 	}
 	c.expect(exitOK, `^7\n`, "call", "counter", "inc", "7")
 	c.expect(exitOK, `^s3:.*-manual\.snap: the state after`, "backup", prefix)
-	c.expect(exitOK, `-manual\.snap: ok`, "verify", prefix)
+	c.expect(exitOK, `-manual\.snap: state after`, "verify", prefix)
 	c.expect(exitOK, "new cluster", "restore", prefix, "--data", filepath.Join(t.TempDir(), "n1"), "--name", "n1", "--addr", c.addr)
-	c.expect(exitOK, "loaded 1 object", "load", prefix, "counter", "--replace")
+	c.expect(exitOK, "loaded 1 object", "load", prefix, "--at", "now", "counter", "--replace")
 
 	c.env = append(env, "SYNCSH_S3_ENCRYPTION=kms")
 	c.expect(exitUsage, "expected AES256 or aws:kms", "backup", prefix)

@@ -1,8 +1,9 @@
 // Package backupfile reads and writes the backup that a command line names: a file, a directory of
 // backups or an S3 URL.
 //
-// Find selects a backup and downloads it if necessary. SaveToFile and SaveToStore take one from a
-// cluster, and never overwrite a file. Package backup has the stores and the schedule.
+// Find selects a backup and downloads it if necessary. OpenDestination also gives access to the logs.
+// SaveToFile and SaveToStore take a backup from a cluster, and never overwrite a file. Package backup has
+// the stores and the schedule.
 package backupfile
 
 import (
@@ -26,11 +27,18 @@ func OpenStore(location string) (backup.Store, error) {
 	return store, nil
 }
 
-// openURL is like OpenStore, but a URL that ends in .snap also names a backup in the store.
-func openURL(url string) (store backup.Store, name string, err error) {
+// splitURL returns the store and the name of the backup that a URL names, if it ends in .snap.
+// Otherwise it returns the URL and no name.
+func splitURL(url string) (store, name string) {
 	if i := strings.LastIndex(url, "/"); strings.HasSuffix(url, backup.Suffix) && i > strings.Index(url, "://")+2 {
-		url, name = url[:i], url[i+1:]
+		return url[:i], url[i+1:]
 	}
+	return url, ""
+}
+
+// openURL is like OpenStore, but the URL may also name a backup in the store.
+func openURL(url string) (store backup.Store, name string, err error) {
+	url, name = splitURL(url)
 	store, err = OpenStore(url)
 	return store, name, err
 }

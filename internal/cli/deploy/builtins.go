@@ -64,8 +64,17 @@ var objectUse = lazyregexp.New(`^(\w+)\s*[.:]`)
 
 // missingBuiltIn returns the unknown name that f reports if that is a built-in object's, and otherwise "".
 func missingBuiltIn(f luafsm.Finding, given []command.Script) string {
-	names := ScriptNames(given)
-	i := slices.Index(names, f.File)
+	use := objectUse.FindStringSubmatch(textAtUnknownName(f, given))
+	if use == nil || slices.Contains(ScriptNames(given), use[1]+".lua") || !IsBuiltIn(".", use[1]) {
+		return ""
+	}
+	return use[1]
+}
+
+// textAtUnknownName returns the source from the unknown name that f reports to the end of the next line, or ""
+// if f is another finding.
+func textAtUnknownName(f luafsm.Finding, given []command.Script) string {
+	i := slices.Index(ScriptNames(given), f.File)
 	if i < 0 || !strings.HasPrefix(f.Text, "unknown name ") {
 		return ""
 	}
@@ -73,9 +82,5 @@ func missingBuiltIn(f luafsm.Finding, given []command.Script) string {
 	if f.Line < 1 || f.Line > len(lines) || f.Col < 1 || f.Col > len(lines[f.Line-1]) {
 		return ""
 	}
-	use := objectUse.FindStringSubmatch(lines[f.Line-1][f.Col-1:])
-	if use == nil || slices.Contains(names, use[1]+".lua") || !IsBuiltIn(".", use[1]) {
-		return ""
-	}
-	return use[1]
+	return strings.Join(lines[f.Line-1:min(f.Line+1, len(lines))], "\n")[f.Col-1:]
 }

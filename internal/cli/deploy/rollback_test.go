@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/command"
@@ -73,5 +74,20 @@ func TestRollbackIsConsistent(t *testing.T) {
 		if notes := strings.Join(r.Notes, "\n"); strings.Join(restored, " ") != scripts || !strings.HasPrefix(notes, note) || (note == "" && notes != "") {
 			t.Errorf("%+v: restores %v with notes %q", c, restored, notes)
 		}
+	}
+}
+
+// A rollback says how far it goes back, since a deploy under release 0.17 may have left no record.
+func TestRollbackNamesItsTargets(t *testing.T) {
+	d := &command.Description{Scripts: []command.Script{{Name: "a.lua", Source: "new"}, {Name: "b.lua", Source: "same"}}}
+	at := time.Date(2027, 1, 2, 3, 4, 5, 0, time.UTC)
+	r, err := planRollback(d, []client.Deployment{{Script: "a.lua", Index: 7, Time: at, Previous: "old"}, {Script: "b.lua", Index: 7, Time: at, Previous: "same"}},
+		[]string{"a.lua", "b.lua"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	const back = ".lua: goes back to before the deploy at index 7, of 2027-01-02T03:04:05Z"
+	if want := []string{"a" + back, "b" + back + ", which did not change its source"}; !slices.Equal(r.Targets, want) {
+		t.Errorf("got %q, want %q", r.Targets, want)
 	}
 }

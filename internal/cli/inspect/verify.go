@@ -45,8 +45,8 @@ func checkEntry(e raft.Entry) error {
 	return nil
 }
 
-// PrintReport prints the result of a verification as text.
-func PrintReport(v *restore.Report) {
+// PrintFindings prints what a verification has found, as text.
+func PrintFindings(v *restore.Report) {
 	for _, d := range v.Damage {
 		fmt.Fprintf(tty.Stdout, "damaged: %s\n", d.Text)
 	}
@@ -69,6 +69,10 @@ func PrintReport(v *restore.Report) {
 	if v.LastIndex > 0 {
 		fmt.Fprintf(tty.Stdout, "log: ends at index %d\n", v.LastIndex)
 	}
+}
+
+// PrintVerdict prints the last line of a verification.
+func PrintVerdict(v *restore.Report) {
 	switch {
 	case !v.OK:
 		fmt.Fprintf(tty.Stdout, "%s: %d damaged\n", v.Path, len(v.Damage))

@@ -12,7 +12,7 @@ type LaterCalls struct {
 func (l LaterCalls) Describe(dryRun bool) string {
 	calls := tty.Count(l.Count, "later call")
 	if l.Partial {
-		calls += ", and of any that the directory lacks"
+		calls += ", and of any that the source lacks"
 	}
 	text := "this discards the changes of " + calls
 	if dryRun {

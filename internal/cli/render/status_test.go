@@ -38,3 +38,17 @@ func TestStatusLabelsTroubles(t *testing.T) {
 		t.Errorf("the status lacks %q:\n%s", want, b.String())
 	}
 }
+
+func TestStatusShowsTheExposure(t *testing.T) {
+	for want, log := range map[string]*client.BackupLogStatus{
+		"restorable up to index 90, exposure 0.4 s":                                          {Uploads: true, Index: 90, ExposureSeconds: 0.42},
+		"restorable up to index 90, exposure 0.0 s; 2 gaps, most recently from index 7 to 8": {Uploads: true, Index: 90, Gaps: [][2]uint64{{1, 3}, {6, 8}}},
+		"no node is uploading it":                                                            {Index: 90},
+	} {
+		var b bytes.Buffer
+		WriteStatus(&b, &client.Status{Cluster: "c", Backup: &client.BackupStatus{Log: log}})
+		if !strings.Contains(b.String(), "\nbackup log: "+want+"\n") {
+			t.Errorf("the status lacks %q:\n%s", want, b.String())
+		}
+	}
+}

@@ -38,6 +38,8 @@ type ledgerModel struct {
 	calls   []*modelCall
 	epoch   int
 	reached map[string]int
+
+	upgradeAt int // the number of calls after which the ledger of release 0.17 is replaced, or 0
 }
 
 // standing returns the payments that count.
@@ -81,6 +83,9 @@ func (m *ledgerModel) send(c modelCall, method string, args ...any) *modelCall {
 	}
 	c.index, _ = m.s.send(m.s.encodeCall(method, args...))
 	m.calls = append(m.calls, &c)
+	if len(m.calls) == m.upgradeAt {
+		m.s.deployLedgerThatConvertsSlowly()
+	}
 	return &c
 }
 
@@ -204,6 +209,9 @@ func (m *ledgerModel) collect(c *modelCall) {
 // undo takes back a payment, and adds the indexes that the refusals name. If mayRerun is set, it follows the printed
 // --rerun for payments that are the only block.
 func (m *ledgerModel) undo(bad *modelCall, mayRerun bool) {
+	if m.upgradeAt > 0 {
+		m.reached["an undo with "+m.s.read(`ledger.keys and "keys" or ledger.unconverted and "unconverted" or "payments"`)]++
+	}
 	o := m.s.amending(bad.index)
 	var collected []uint64
 	for {
@@ -259,7 +267,7 @@ func (m *ledgerModel) undo(bad *modelCall, mayRerun bool) {
 			if back.From != "" && back.To != "" { // a transfer back counts whatever its amount
 				back.Amount = c.move.Amount
 			}
-			moved := later.move.Amount > 0 && c.move.Amount > 0 && !later.reversal
+			moved := later.move.Amount > 0 && c.move.Amount > 0 && later.returns == nil
 			return later.index > c.index && (later.returns == c || (back == c.move && moved)) && !slices.Contains(collected, later.index)
 		}
 		if slices.ContainsFunc(m.standing(), refunds) {
@@ -270,7 +278,8 @@ func (m *ledgerModel) undo(bad *modelCall, mayRerun bool) {
 }
 
 // After each of two undos, the balances and the statements are those of the payments that were not undone. No
-// refund returns money a second time, and no retry or declined payment pays unless --rerun names it.
+// refund returns money a second time, and no retry or declined payment pays unless --rerun names it. Every other ledger
+// is converted from that of release 0.17 on the way.
 func TestAmendedLedgerEqualsAModel(t *testing.T) {
 	effort.Long(t)
 	reached := map[string]int{}
@@ -280,7 +289,12 @@ func TestAmendedLedgerEqualsAModel(t *testing.T) {
 		}
 		memnet.Run(t, fmt.Sprint("seed ", seed), func(t *testing.T) {
 			m := &ledgerModel{s: newScene(t, 1), rng: rand.New(rand.NewPCG(uint64(seed), 2)), reached: reached}
-			cluster.DeployBuiltins(t, m.s.client, "ledger")
+			if seed%2 == 0 {
+				cluster.DeployBuiltins(t, m.s.client, "ledger")
+			} else {
+				m.s.deploy("ledger.lua", m.s.releasedLedger("2955ab37"))
+				m.upgradeAt = 4 + seed*7%24
+			}
 			m.s.deploy("store.lua", payingStore)
 			m.s.exec("ledger:configure({statements = true, key_ttl = 60})")
 			for _, account := range modelAccounts {
@@ -296,7 +310,8 @@ func TestAmendedLedgerEqualsAModel(t *testing.T) {
 			m.traffic(5)
 		})
 	}
-	for _, what := range []string{"fails", "refunds", "a rerun", "an expired key", "an undo across another", "an undone refund"} {
+	for _, what := range []string{"fails", "refunds", "a rerun", "an expired key", "an undo across another", "an undone refund",
+		`an undo with "keys"`, `an undo with "unconverted"`, `an undo with "payments"`} {
 		if *onlySeed < 0 && reached[what] == 0 {
 			t.Errorf("no seed has reached %q: %v", what, reached)
 		}

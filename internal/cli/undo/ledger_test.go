@@ -180,7 +180,7 @@ func TestAmendedLedgers(t *testing.T) {
 			s.expectText(s.textOf(s.amending(bad)), `"options" changes too`, "repaired")
 			s.expect(`ledger:known("short")`, "true")
 			time.Sleep(52 * time.Second)
-			s.expect("{ledger.keys_count, table.size(ledger.keys), table.size(ledger.order)}", "[0,0,0]")
+			s.expect("{ledger.kept, table.size(ledger.payments), table.size(ledger.pages)}", "[0,0,0]")
 		}},
 		{"are repaired after the keys have expired", func(s *scene) {
 			bad := s.call("store:buy", "sword", "ann")
@@ -192,7 +192,7 @@ func TestAmendedLedgers(t *testing.T) {
 			s.expectStatement("ann", "later 1005")
 		}},
 		{"get back the accounts that a chunk has wiped", func(s *scene) {
-			s.mustUndo(s.amending(s.exec("ledger.accounts, ledger.keys, ledger.order, ledger.last = {}, {}, {}, 1")))
+			s.mustUndo(s.amending(s.exec("ledger.accounts, ledger.payments, ledger.pages, ledger.last = {}, {}, {}, 1")))
 			s.call("ledger:deposit", "ann", 5, "later")
 			s.expectBalances(1005, 1000, 1000)
 			s.expectStatement("ann", "later 1005, ann 1000")
@@ -253,7 +253,7 @@ func TestAmendedLedgers(t *testing.T) {
 // The oldest and the last release's ledgers are amended with the scripts that they have.
 func TestAmendWithReleasedScripts(t *testing.T) {
 	effort.Long(t)
-	for _, commit := range []string{"93d06b2", "43f029f8"} {
+	for _, commit := range []string{"93d06b2", "43f029f8", "2955ab37"} {
 		runStories(t, []story{{commit, func(s *scene) {
 			s.deploy("ledger.lua", s.releasedLedger(commit))
 			s.openStore()
@@ -264,7 +264,9 @@ func TestAmendWithReleasedScripts(t *testing.T) {
 			s.expect("{ledger.keys_count, table.size(ledger.keys), table.size(ledger.order)}", "[4,4,4]")
 
 			second := s.call("store:buy", "sword", "ann")
-			s.expectText(s.textOf(s.accepting(second)), "ledger:reverse(key) (after 'syncsh deploy ledger')")
+			if commit != "2955ab37" {
+				s.expectText(s.textOf(s.accepting(second)), "ledger:reverse(key) (after 'syncsh deploy ledger')")
+			}
 			cluster.DeployBuiltins(s.t, s.client, "ledger")
 			s.call("ledger:reverse", "sale/sword")
 			s.mustUndo(s.keeping(second))
@@ -343,7 +345,7 @@ func TestPaymentsThatBlock(t *testing.T) {
 			bad := s.exec("store.fee = 30")
 			s.call("store:charge", "march")
 			part := s.call("ledger:refund", "march", 4, "part")
-			s.expectBlock(s.amending(bad), "refunds ledger:refund")
+			s.expectBlock(s.amending(bad), "refunds_changed ledger:refund")
 			s.mustUndo(s.amending(bad, part))
 			s.expectBalances(980, 1000, 1000)
 		}},
@@ -560,11 +562,12 @@ func TestAmendIsRefused(t *testing.T) {
 			o.Keep = keep("ledger")
 			s.expectRefusal(o, "contradicts --keep")
 		}},
-		{"for a copy that stores its payments elsewhere", func(s *scene) {
-			s.exec("ledger.order = nil")
-			s.expectRefusal(s.amending(s.call("ledger:open", "eve")), "lacks the field order")
-		}},
 	})
+	runStories(t, []story{{"for a copy that stores its payments elsewhere", func(s *scene) {
+		s.deploy("ledger.lua", s.releasedLedger("2955ab37"))
+		s.exec("ledger.order = nil")
+		s.expectRefusal(s.amending(s.call("ledger:open", "eve")), "lacks the field order")
+	}}})
 	for edit, format := range map[string]string{
 		"adds a word":        `"EUR %s %d %d %s %s", kind`,
 		"decorates accounts": `"%s %d %d @%s %s", kind`,
