@@ -1,6 +1,6 @@
 # The long runs: the release check, other platforms and benchmarks. Included by the Makefile.
 
-.PHONY: release-check large memory-long distcheck-all thorough sim specs model mutants storage chaos outages random-outages helpers-long arch-go arch platforms bench bench-records bench-replicate pgo compare-check compare-tool compare overload wan million
+.PHONY: release-check large memory-long distcheck-all thorough sim specs model mutants storage chaos outages random-outages helpers-long arch-go arch platforms bench bench-records bench-replicate bench-backup pgo compare-check compare-tool compare overload wan million
 
 ##@ Release check: the long runs
 
@@ -125,6 +125,9 @@ bench-records: compare-tool ## time and memory at 100,000, 1 M and 10 M records,
 bench-replicate: ## the first copy of ROWS=1000000 rows to PostgreSQL, beside export | psql, and the lag under load; Linux
 	@$(call positive,ROWS)
 	$(TEST) ./internal/test/e2e -count=1 -timeout 30m -v -run '^TestReplicateCost$$' -replicate.rows $${ROWS:-1000000}
+
+bench-backup: ## the time from acknowledgement to the backup destination, and the CPU that --backup-to adds; two minutes, on Linux
+	$(TEST) ./internal/test/e2e -count=1 -timeout 10m -v -run '^TestBackupCost$$' -backup.cost
 
 # Not named default.pgo, or every test that builds the binary would recompile all packages.
 pgo: ## regenerate the CPU profile that guides the compiler; run it on an idle machine

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// Only the counters in the table of built-in objects are frozen by the machine version, so the core must
-// read nothing else of it.
+// Only the counters of built-in objects, and their methods that delete for nil, are frozen by the machine
+// version. The core must read nothing else about them.
 func TestCoreReadsOnlyFrozenFactsOfBuiltInObjects(t *testing.T) {
 	uses := 0
 	for _, s := range sources(t) {
@@ -24,7 +24,7 @@ func TestCoreReadsOnlyFrozenFactsOfBuiltInObjects(t *testing.T) {
 			}
 			if pkg, ok := selector.X.(*ast.Ident); ok && pkg.Name == "builtin" {
 				uses++
-				if selector.Sel.Name != "CountersOf" {
+				if !slices.Contains([]string{"CountersOf", "DeletesForNil", "ValueParam"}, selector.Sel.Name) {
 					t.Errorf("%s uses builtin.%s, which may change without a new machine version", s.name, selector.Sel.Name)
 				}
 			}

@@ -51,6 +51,7 @@ var mayCompareValues = map[string]string{
 	"tables.go equal":                    "a shortcut, followed by Alias.Is",
 	"tables.go next":                     "ordered keys",
 	"tables.go surplus":                  "ordered keys",
+	"trial_pcalls.go visit":              "tables of the script",
 	"trial_samecode.go sameCode":         "constants",
 	"trial_samecode.go sameHelpers":      "tables of the script",
 	"vm_ops.go compare":                  "follows state.Same",

@@ -3,6 +3,7 @@ package e2e
 import (
 	"context"
 	"crypto/rand"
+	"encoding/json"
 	"flag"
 	"fmt"
 	"os"
@@ -44,6 +45,7 @@ type largeRun struct {
 	admin   *client.Client
 	records int
 	files   int
+	backups string // the nodes' backup destination
 	term    uint64 // after the last election that the test has caused
 
 	credits, puts atomic.Int64 // calls made
@@ -54,7 +56,7 @@ type largeRun struct {
 
 // TestLarge operates a busy cluster with gigabytes of data, and prints what each step takes. No call may
 // be lost or refused, only the replaced member may need a transfer, and only a leader's stop may
-// cause an election. Run it with make large.
+// cause an election. In the end, it restores a second between two backups. Run it with make large.
 func TestLarge(t *testing.T) {
 	if *largeRecords == 0 {
 		t.Skip("a long run: give -large")
@@ -82,10 +84,15 @@ func TestLarge(t *testing.T) {
 	replaced := r.nodes[slices.IndexFunc(r.nodes, func(p *process) bool { return p != leader })]
 	r.await("the leader to begin a snapshot", func() bool { return partialSnapshotBytes(leader) > 0 })
 	r.step("replace "+replaced.Name, replaced, func() { r.replace(replaced, leader) })
-	r.step("back up", leader, func() { r.backUp(leader) })
+	var first, second uint64
+	r.step("back up", leader, func() { first = r.backUp(leader) })
+	time.Sleep(3 * time.Second)
+	between := time.Now().Add(-time.Second).Truncate(time.Second)
 	r.step("undo a call", leader, func() { r.undo(leader) })
+	r.step("back up again", leader, func() { second = r.backUp(leader) })
 	stopWriting()
 	r.verify(replaced)
+	r.restore(leader, between, first, second)
 }
 
 func startLargeRun(t *testing.T, records int) *largeRun {
@@ -93,12 +100,13 @@ func startLargeRun(t *testing.T, records int) *largeRun {
 	c.key = filepath.Join(c.dir, "cluster.key")
 	c.syncsh("keygen", c.key)
 	limited := limitedBinary(t, largeMemoryMiB*records/largeFullSize)
+	backups := filepath.Join(c.dir, "backups")
 	for _, p := range c.nodes {
 		p.Binary = limited
-		p.Args = append(p.Args, "--key-file", c.key, "--history", "7d")
+		p.Args = append(p.Args, "--key-file", c.key, "--history", "7d", "--backup-to", backups)
 	}
 	c.startAll()
-	r := &largeRun{cluster: c, records: records, files: largeFiles * records / largeFullSize}
+	r := &largeRun{cluster: c, records: records, files: largeFiles * records / largeFullSize, backups: backups}
 	r.term = c.awaitHealthy(3).Term
 	r.admin = c.dial(t.Context())
 	t.Cleanup(func() { r.admin.Close() })
@@ -251,11 +259,52 @@ func (r *largeRun) replace(p, leader *process) {
 	r.awaitTolerance()
 }
 
-func (r *largeRun) backUp(p *process) {
-	file := filepath.Join(r.dir, "backup.snap")
-	r.syncsh("backup", file, "-c", p.addr)
-	_, err := persist.CheckSnapshotFile(file, nil)
+// A largeState is what several commands print about a state, as JSON.
+type largeState struct {
+	File   string
+	Index  uint64
+	Digest string
+}
+
+// backUp adds a backup to the destination, and returns its index.
+func (r *largeRun) backUp(p *process) uint64 {
+	var taken largeState
+	noError(r.t, json.Unmarshal([]byte(r.syncsh("backup", r.backups+"/", "--json", "-c", p.addr)), &taken))
+	_, err := persist.CheckSnapshotFile(taken.File, nil)
 	noError(r.t, err)
+	return taken.Index
+}
+
+// runLimited runs a command with a node's limit on memory, prints what it has taken, and returns its output.
+func (r *largeRun) runLimited(p *process, args ...string) []byte {
+	cmd := r.command(args...)
+	cmd.Path = p.Binary
+	var stderr strings.Builder
+	cmd.Stderr = &stderr
+	began := time.Now()
+	out, err := cmd.Output()
+	if err != nil {
+		r.t.Fatalf("%s: %v\n%s%s", args[0], err, out, &stderr)
+	}
+	used := cmd.ProcessState
+	fmt.Printf("the command %s takes %.1f s, %.1f s of CPU and a peak of %d MiB\n", args[0], time.Since(began).Seconds(),
+		(used.UserTime() + used.SystemTime()).Seconds(), used.SysUsage().(*syscall.Rusage).Maxrss>>10)
+	return out
+}
+
+// restore kills the nodes, and restores a time between the backups at two indexes. The result must be the
+// state that a node's own history has for that time.
+func (r *largeRun) restore(p *process, at time.Time, first, second uint64) {
+	for _, node := range r.nodes {
+		node.Kill()
+	}
+	when := at.Format(time.RFC3339)
+	var got, want largeState
+	noError(r.t, json.Unmarshal(r.runLimited(p, "restore", r.backups, "--at", when, "--data", filepath.Join(r.dir, "restored"), "--name", "n1", "--json"), &got))
+	noError(r.t, json.Unmarshal(r.runLimited(p, "at", when, "--data", p.data, "--json"), &want))
+	if got != want || got.Index <= first || got.Index >= second {
+		r.t.Errorf("the restore gives %+v, want %+v, between the indexes %d and %d", got, want, first, second)
+	}
 }
 
 // undo credits an account by mistake, and takes that back. The final sum shows whether it worked.
@@ -264,14 +313,7 @@ func (r *largeRun) undo(p *process) {
 	noError(r.t, err)
 	mistake, err := r.admin.Exec(r.t.Context(), client.OpPropose, client.Linearizable, call)
 	noError(r.t, err)
-	undo := r.command("undo", fmt.Sprint(mistake.Index), "--data", p.data, "-c", r.connect())
-	undo.Path = p.Binary // with a node's limit on memory
-	if out, err := undo.CombinedOutput(); err != nil {
-		r.t.Fatalf("undo: %v\n%s", err, out)
-	}
-	used := undo.ProcessState
-	fmt.Printf("the command undo takes %.1f s of CPU and a peak of %d MiB\n",
-		(used.UserTime() + used.SystemTime()).Seconds(), used.SysUsage().(*syscall.Rusage).Maxrss>>10)
+	r.runLimited(p, "undo", fmt.Sprint(mistake.Index), "--data", p.data, "-c", r.connect())
 }
 
 func (r *largeRun) verify(replaced *process) {

@@ -135,7 +135,7 @@ func (s *packedStress) raiseCallBytes() {
 		}
 	}
 	refuse("row.cents = 0", "raise the setting call_bytes")
-	s.syncsh("settings", "call_bytes", fmt.Sprint(1<<30))
+	s.syncsh("settings", "call_bytes", fmt.Sprint(packedMemoryCap/4))
 	for _, statement := range []string{"row.cents = 0", "accounts.rows[key] = nil if n == 208000 then break end", "local _ = row.cents"} {
 		refuse(statement, "give the voters more memory")
 	}

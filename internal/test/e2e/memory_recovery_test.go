@@ -11,11 +11,11 @@ import (
 	"github.com/syncsh/syncsh/internal/test/nodetest"
 )
 
-// TestNodesThatDieAtEachStart follows that section of docs/TROUBLESHOOTING.md on three voters. A call_bytes far above
-// their memory lets a chunk kill them all, as doctor warns. The state fills over 75 % of the quota, so the default that
-// more memory has raised does not fall back.
+// TestNodesThatDieAtEachStart follows that section of docs/TROUBLESHOOTING.md on three voters. They run a large chunk,
+// and then restart with too little memory to replay it. The state fills over 75 % of the smaller quota, so the default
+// that more memory has raised does not fall back.
 func TestNodesThatDieAtEachStart(t *testing.T) {
-	const small, large = 256, 1024 // MiB
+	const small, large = 256, 2048 // MiB
 	c := newCluster(t, 3)
 	c.env = []string{"SYNCSH_CONNECT=" + c.connect(), "SYNCSH_TIMEOUT=" + patience.String()}
 	restart := func(p *process, mebibytes int) {
@@ -29,21 +29,21 @@ func TestNodesThatDieAtEachStart(t *testing.T) {
 		return strings.Contains(string(out), "the limits add up to more than the memory")
 	}
 	for _, p := range c.nodes {
-		restart(p, small)
+		p.Args = append(p.Args, "--snapshot-entries", "1000000") // a snapshot would spare them the replay
+		restart(p, large)
 	}
-	awaitQuota(small)
+	awaitQuota(large)
 	c.syncsh("deploy", "counter")
 	c.syncsh("call", "counter", "inc")
-	c.syncsh("settings", "call_bytes", fmt.Sprint(1<<30))
+	c.syncsh("settings", "call_bytes", fmt.Sprint(large<<20/4))
 	c.syncsh("exec", `local s = ("x"):rep(2^20) counter.ballast = {} for i = 1, 50 do counter.ballast[i] = s end`)
-	c.await("a warning from doctor", doctorWarns)
+	c.syncsh("exec", `local t = {} for i = 1, 250 do t[i] = ("x"):rep(2^20) end counter:inc()`)
+	c.awaitEqual(3)
 
 	for _, p := range c.nodes {
 		p.AllowExit()
+		p.Kill()
 	}
-	writer := c.command("exec", `local t = {} for i = 1, 300 do t[i] = ("x"):rep(2^20) end counter:inc()`)
-	noError(t, writer.Start())
-	defer writer.Process.Kill()
 	for _, p := range c.nodes {
 		c.await(p.Name+" to die at a restart", func() bool {
 			for _, other := range c.nodes { // as a supervisor would
@@ -52,12 +52,10 @@ func TestNodesThatDieAtEachStart(t *testing.T) {
 					other.AllowExit()
 				}
 			}
-			return p.Starts() > 2
+			return p.Starts() > 3
 		})
 	}
 
-	writer.Process.Kill()
-	writer.Wait()
 	for i, p := range c.nodes {
 		p.Kill()
 		// A new log, so that only a crash from now on fails the test.
@@ -80,7 +78,7 @@ func TestNodesThatDieAtEachStart(t *testing.T) {
 		c.awaitEqual(3)
 	}
 	awaitQuota(small)
-	c.await("the end of the warning", func() bool { return !doctorWarns() })
+	c.await("no warning from doctor", func() bool { return !doctorWarns() })
 	if got := c.syncsh("call", "counter", "inc"); got != "3" {
 		t.Errorf("the counter is %s, want 3: the fatal call has taken effect once", got)
 	}

@@ -39,6 +39,8 @@ func startPostgres(t *testing.T) *postgres {
 	effort.Integration(t)
 	installed, _ := filepath.Glob("/usr/lib/postgresql/*/bin/initdb")
 	if initdb, err := exec.LookPath("initdb"); err == nil {
+		initdb, err = filepath.EvalSymlinks(initdb) // the other programs are beside the real one
+		noError(t, err)
 		installed = append(installed, initdb)
 	}
 	if installed == nil {
@@ -57,7 +59,7 @@ func startPostgres(t *testing.T) *postgres {
 			noError(t, os.Chown(file, nobodyID, nobodyID))
 		}
 	}
-	initdb := p.command("initdb", "--no-sync", "-U", "boss", "-E", "UTF8", "--locale", "C", "--auth-local", "trust", "--auth-host", "scram-sha-256", "data")
+	initdb := p.command("initdb", "-N", "-U", "boss", "-E", "UTF8", "--locale", "C", "--auth-local", "trust", "--auth-host", "md5", "data") // SCRAM, if that is the version's default
 	if out, err := initdb.CombinedOutput(); err != nil {
 		t.Fatalf("initdb: %v\n%s", err, out)
 	}
@@ -106,6 +108,14 @@ func (p *postgres) crash() {
 
 // login returns the connection string of the tests' own statements.
 func (p *postgres) login() string { return p.url + "?sslmode=disable&password=" + postgresPassword }
+
+// client runs one of PostgreSQL's programs, such as pg_dump, on the database.
+func (p *postgres) client(name string, args ...string) error {
+	if out, err := exec.Command(filepath.Join(p.bin, name), append(args, "-d", p.login())...).CombinedOutput(); err != nil {
+		return fmt.Errorf("%s: %w: %s", name, err, out)
+	}
+	return nil
+}
 
 // query runs statements in one transaction. It returns the rows of the last as sorted lines, with | between the values.
 func (p *postgres) query(sql string) (string, error) { return p.queryAt(p.login(), sql) }

@@ -4,8 +4,10 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -20,13 +22,16 @@ const (
 	bankScript   = `---@class Bank: syncsh.Object<Bank>
 ---@field accounts table<integer, {cents: integer}>
 ---@field counts table<string, integer>
+---@field receipts table<integer, {account: integer, box: integer}>
 local Bank = object("bank", {schema = "Bank"})
 function Bank:init()
-  self.accounts, self.counts = {}, {moves = 0}
+  self.accounts, self.counts, self.receipts = {}, {moves = 0}, {}
   for i = 1, 5000 do self.accounts[i] = {cents = 100} end
 end
 function Bank.replicated:move(from, box, cents)
-  self.accounts[from].cents = self.accounts[from].cents - cents + vault:add(box, cents)
+  local refund = vault:add(box, cents)
+  self.accounts[from].cents = self.accounts[from].cents - cents + refund
+  self.receipts[box] = refund == 0 and {account = from, box = box} or nil
   self.counts.moves = self.counts.moves + 1
   return self.counts.moves
 end
@@ -43,10 +48,15 @@ end
 `
 	bankReading = `select (select sum(cents) from bank.accounts) + (select coalesce(sum(_value), 0) from vault.boxes),
 		(select _value from bank.counts), min(log_index), max(log_index) from syncsh.replication`
+	// Each box has a receipt, which goes when the box goes. No key is deferrable.
+	bankKeys = `alter table bank.receipts add foreign key (account) references bank.accounts,
+		add foreign key (box) references vault.boxes on delete cascade,
+		add foreign key (_key) references vault.boxes on delete restrict`
 )
 
 // Random transfers move money between the tables of two objects, while nodes, the command, its standby and PostgreSQL
 // are killed or frozen. Every reader must see the same total, and exactly the transfers up to the stored index.
+// The copy has foreign keys. It is also edited, truncated and restored, and must become right again by itself.
 // The watches are slower than the reads, so a round that doesn't wait for them lacks the latest transfers.
 func TestReplicateShowsOneIndexUnderFaults(t *testing.T) {
 	w := newWarehouse(t, 3)
@@ -57,13 +67,17 @@ func TestReplicateShowsOneIndexUnderFaults(t *testing.T) {
 	}
 	w.start(bankScript)
 	follow := func() *nodetest.Process {
-		return w.follow("bank.accounts", "bank.counts", "vault.boxes", "-c", strings.Join(proxies, ","))
+		return w.follow("bank.receipts", "bank.accounts", "bank.counts", "vault.boxes", "-c", strings.Join(proxies, ","))
 	}
 	copies := []*nodetest.Process{follow(), follow()}
-	w.awaitRows("select count(*) from syncsh.replication", "3")
+	w.awaitRows("select count(*) from syncsh.replication", "4")
+	w.insist(bankKeys)
+	dump := filepath.Join(w.dir, "copy.sql")
+	noError(t, w.pg.client("pg_dump", "--clean", "-n", "bank", "-n", "vault", "-n", "syncsh", "-f", dump))
 
 	var mu sync.Mutex
 	indexOfMove := map[int64]uint64{}
+	var corruptions atomic.Int64 // odd while the copy may be wrong
 	readings := map[string]bool{}
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
@@ -87,7 +101,8 @@ func TestReplicateShowsOneIndexUnderFaults(t *testing.T) {
 	}
 	running.Go(func() {
 		for ctx.Err() == nil {
-			if row, err := w.pg.query(bankReading); err == nil {
+			before := corruptions.Load()
+			if row, err := w.pg.query(bankReading); err == nil && before%2 == 0 && corruptions.Load() == before {
 				readings[row] = true
 			}
 			time.Sleep(30 * time.Millisecond)
@@ -95,7 +110,23 @@ func TestReplicateShowsOneIndexUnderFaults(t *testing.T) {
 	})
 
 	random := rand.New(rand.NewPCG(1, 2))
+	corrupt := func(sql string) {
+		corruptions.Add(1)
+		w.insist(sql)
+		w.awaitRows(`select (select sum(cents) from bank.accounts) + (select coalesce(sum(_value), 0) from vault.boxes),
+			(select count(*) from bank.accounts), count(error) from syncsh.replication`, fmt.Sprintf("%d|%d|0", 100*bankAccounts, bankAccounts))
+		corruptions.Add(1)
+	}
 	faults := []func(){
+		func() {
+			corrupt("update bank.accounts set cents = cents + 1000 where _key % 10 = 0; insert into bank.accounts values (0, 7)")
+		},
+		func() { corrupt("truncate bank.accounts, bank.receipts") },
+		func() { // the dump is right for its own index, so readers may never see a difference
+			w.await("a restore without a deadlock", func() bool {
+				return w.pg.client("psql", "-X", "-1", "-v", "ON_ERROR_STOP=1", "-f", dump) == nil
+			})
+		},
 		func() {
 			node := w.nodes[random.IntN(3)]
 			node.Kill()
@@ -143,4 +174,18 @@ func TestReplicateShowsOneIndexUnderFaults(t *testing.T) {
 	}
 	w.awaitSame("select _key, cents from bank.accounts")
 	w.awaitSame("select _key, _value from vault.boxes")
+	w.awaitSame("select _key, account, box from bank.receipts")
+	w.pg.expect("select count(*) from pg_constraint where contype = 'f'", "3")
+}
+
+// insist runs statements, and repeats them if they lose a deadlock with the command.
+func (w *warehouse) insist(sql string) {
+	w.t.Helper()
+	w.await(sql, func() bool {
+		_, err := w.pg.query(sql)
+		if err != nil && !strings.Contains(err.Error(), "deadlock") {
+			w.t.Fatalf("%s: %v", sql, err)
+		}
+		return err == nil
+	})
 }

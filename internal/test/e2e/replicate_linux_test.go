@@ -186,6 +186,9 @@ func TestReplicateFollowsTheSchema(t *testing.T) {
 		(select count(note) from shop.orders), error from syncsh.replication`, "t|t|10|")
 
 	w.deploy(shopScript(4, "table<string, {cents: integer, zip: string}>", "local old = self.orders self.orders = {} for k, o in pairs(old) do self.orders['o' .. k] = o end"))
+	w.awaitRows("select error like '%your column note depends on them%' from syncsh.replication", "t")
+	w.pg.expect("select count(note) from shop.orders", "10")
+	w.pg.must("alter table shop.orders drop note")
 	w.awaitSame("select _key, zip from shop.orders")
 }
 
@@ -319,8 +322,11 @@ func TestReplicateAsDeployed(t *testing.T) {
 		"postgres://etl:hun/ter2@" + w.pg.addr + "/warehouse": 2,
 		w.pg.url + "?password=hunter2&sslmode=no":             2,
 	} {
-		if out := reader.once(code, "", "shop.orders", "--to", to); strings.Contains(out, "ter2") {
-			t.Errorf("the output has the password: %s", out)
+		cmd := reader.command("replicate", "--once", "shop.orders")
+		cmd.Env = append(cmd.Env, "SYNCSH_TO="+to)
+		out, _ := cmd.CombinedOutput()
+		if got := cmd.ProcessState.ExitCode(); got != code || strings.Contains(string(out), "ter2") {
+			t.Errorf("got exit code %d and %q, want %d and no password", got, out, code)
 		}
 	}
 

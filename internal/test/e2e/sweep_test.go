@@ -114,8 +114,6 @@ func (s *sweep) run() {
 // accepted matches the errors with which the row may end.
 func (s *sweep) accepted() *regexp.Regexp {
 	switch {
-	case s.String() == "wide/unpacked/large/wipe/undo" && *sweepMiB >= 256: // about the largest that release 0.13 completes
-		return regexp.MustCompile(`^$`)
 	case s.operation == "indexes":
 		return regexp.MustCompile(`^$`)
 	case s.way == "trace":
@@ -380,8 +378,7 @@ func (s *sweep) undo(n int) error {
 		values, err := s.cl.ExecLua(s.ctx, "data:run(...) return tostring(index())", n)
 		switch {
 		case err == nil:
-			if s.budget == "large" { // only the undo's own limit remains
-				s.set("call_bytes", 1<<30)
+			if s.budget == "large" { // call_bytes is at its maximum already
 				s.set("message_bytes", 64<<20)
 			}
 			return s.try("undo", fmt.Sprint(values[0]), "--yes", "--data", s.nodes[0].data)

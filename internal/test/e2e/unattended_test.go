@@ -141,13 +141,13 @@ func (c *cluster) skewLeaderClock(cl *client.Client) {
 	c.setClock(p, 0)
 }
 
-// destroyAndRestore waits until the bucket holds a backup that includes every call so far. It then
-// destroys all nodes and their data, and rebuilds the cluster from that backup.
+// destroyAndRestore waits until the bucket can restore every call so far. It then
+// destroys all nodes and their data, and rebuilds the cluster from the bucket.
 func (c *cluster) destroyAndRestore(bucket string) {
 	applied := c.awaitEqual(3).Index.Applied
 	c.await("a backup of the last call", func() bool {
 		s := c.status()
-		return s != nil && s.Backup != nil && s.Backup.Index >= applied
+		return s != nil && s.Backup != nil && s.Backup.Log != nil && s.Backup.Log.Index >= applied
 	})
 	for _, p := range c.nodes {
 		c.destroy(p)

@@ -3,7 +3,6 @@ package e2e
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -27,22 +26,15 @@ func TestUpgradeApplicationOfRelease(t *testing.T) {
 	c.syncsh("status", "--wait", "60s", "--tolerates", "1")
 
 	app := newOldApplication(c)
-	c.syncsh("deploy", app.script, "ledger", "queue")
+	c.syncsh("deploy", app.script, "ledger", "queue", "kv")
 	c.syncsh("eval", `shop:add_card(400000000000012, "ann")
 ledger:configure{key_ttl = 86400} ledger:open("ann") ledger:deposit("ann", 100, "first")
 queue:put("remind ann")`)
-	c.syncsh("import", "shop", "set_price", app.prices)
+	c.syncsh("import", "shop", "set_price", "--type", "*=string", app.prices)
 	app.checkAnswers(1)
-
-	// Before the upgrade.
-	search := app.step("integers of 15 or 16 digits", "(\"%.14g\"):format(id)")
-	if found := app.searchKeys(search); found != `"card/4.0000000000001e+14"` {
-		t.Fatalf("the search for rounded keys found %q, want the card's", found)
+	for _, command := range app.oldCommands() {
+		c.syncsh(command.before...)
 	}
-	app.edit(`"card/" .. id`, `"card/" .. ("%.14g"):format(id)`)
-	c.syncsh("deploy", app.script)
-	app.step("a ledger with a `key_ttl` of 86400", "add 1")
-	c.syncsh("eval", "ledger:configure{key_ttl = 86401}")
 	c.syncsh("backup", filepath.Join(t.TempDir(), "before.backup"))
 
 	for _, p := range c.nodes {
@@ -53,57 +45,71 @@ queue:put("remind ann")`)
 	}
 	c.cli = ""
 	c.await("the new machine version", func() bool { return c.awaitHealthy(3).Machine == luafsm.MachineVersion })
-	app.step("`table<integer, T>` for a list", "`T[]`")
-	app.edit("table<integer, string>", "string[]")
-	if report := app.doctor(); !strings.Contains(report, "shop.lua") {
-		t.Errorf("doctor doesn't list the script with old rules:\n%s", report)
-	}
-
-	// The next deploy of each script.
-	app.step("`require(\"lib.tables\")`", "use `table`")
-	app.edit("local tables = require(\"lib.tables\")\n", "")
-	app.edit("tables.size", "table.size")
-	app.refused("changed-pcall", "deploy", app.script)
-	app.step("`pcall` in replicated code", "--ignore changed-pcall")
-	app.edit("    self.stock[item] = self.stock[item] + n\n", "")
-	c.syncsh("deploy", "--ignore", "changed-pcall", app.script)
-	c.syncsh("deploy", "ledger", "queue")
 	app.checkAnswers(2)
-	if report := app.doctor(); strings.Contains(report, ".lua") {
-		t.Errorf("doctor still lists a script:\n%s", report)
-	}
-	if got := c.syncsh("eval", "ledger:configure{}.key_ttl"); got != "86401" {
-		t.Errorf("the ledger's key_ttl is %s, want the 86401 that was configured", got)
-	}
 
-	// The application's commands.
-	app.refused("too many arguments", "eval", `shop:left("tea", "unused")`)
-	app.step("any script", "pass only the arguments")
-	app.refused("--type", "import", "shop", "set_price", app.prices)
-	app.step("a CSV import with undeclared columns", "--type '*=string'")
-	c.syncsh("import", "--type", "*=string", "shop", "set_price", app.prices)
+	c.syncsh("deploy", app.script, "ledger", "queue", "kv")
 	app.checkAnswers(3)
+	if report := app.doctor(); strings.Contains(report, ".lua") {
+		t.Errorf("doctor lists a script:\n%s", report)
+	}
+	if got := c.syncsh("eval", "ledger:configure{}.key_ttl"); got != "86400" {
+		t.Errorf("the ledger's key_ttl is %s, want the 86400 that was configured", got)
+	}
+	for _, command := range app.oldCommands() {
+		app.refused(command.refusal, command.before...)
+		app.checkStep(command.feature, command.advice)
+		c.syncsh(command.after...)
+	}
+	app.checkAnswers(4)
 	c.awaitEqual(3)
+}
+
+// An oldCommand is one that works with the last release, and needs a step of the changelog.
+type oldCommand struct {
+	feature, advice string // how the step begins, and what it says
+	before, after   []string
+	refusal         string
+}
+
+func (app *oldApplication) oldCommands() []oldCommand {
+	return []oldCommand{
+		{
+			feature: "a call that omits the value", advice: "pass nil", refusal: "nil",
+			before: []string{"eval", `kv:set("banner")`},
+			after:  []string{"eval", `kv:set("banner", nil)`},
+		},
+		{
+			feature: "surplus arguments", advice: "remove them", refusal: "too many arguments",
+			before: []string{"exec", `shop:add_card(400000000000012, "ann", "gold")`},
+			after:  []string{"exec", `shop:add_card(400000000000012, "ann")`},
+		},
+		{
+			feature: "a script's own `-c HOST:PORT`", advice: "`syncsh run -- FILE ...`", refusal: "run --",
+			before: []string{"run", app.report, "--as", "csv"},
+			after:  []string{"run", "--", app.report, "--as", "csv"},
+		},
+	}
 }
 
 // An oldApplication is the files of an application that was written for the last release.
 type oldApplication struct {
-	c              *cluster
-	script, prices string
+	c                      *cluster
+	script, prices, report string
 }
 
 func newOldApplication(c *cluster) *oldApplication {
 	dir := c.t.TempDir()
-	app := &oldApplication{c: c, script: filepath.Join(dir, "shop.lua"), prices: filepath.Join(dir, "prices.csv")}
+	app := &oldApplication{c: c, script: filepath.Join(dir, "shop.lua"), prices: filepath.Join(dir, "prices.csv"), report: filepath.Join(dir, "report.lua")}
 	source, err := os.ReadFile("testdata/upgrade/shop.lua")
 	noError(c.t, err)
 	noError(c.t, os.WriteFile(app.script, source, 0o600))
 	noError(c.t, os.WriteFile(app.prices, []byte("item,price\ntea,4.50\n"), 0o600))
+	noError(c.t, os.WriteFile(app.report, []byte(`print(shop:cards_issued(), ...)`), 0o600))
 	return app
 }
 
-// step returns the changelog's step for a feature, which must contain the advice that the test follows.
-func (app *oldApplication) step(feature, advice string) string {
+// checkStep checks that the changelog's step for a feature contains the advice that the test follows.
+func (app *oldApplication) checkStep(feature, advice string) {
 	t := app.c.t
 	t.Helper()
 	changelog, err := os.ReadFile("../../../CHANGELOG.md")
@@ -113,32 +119,6 @@ func (app *oldApplication) step(feature, advice string) string {
 	if !strings.Contains(row, advice) {
 		t.Fatalf("the changelog's step for %q is %q, want %q in it", feature, row, advice)
 	}
-	return row
-}
-
-// searchKeys runs the first command of a step, in a shell, on the application's object.
-func (app *oldApplication) searchKeys(step string) string {
-	app.c.t.Helper()
-	pipeline := strings.Split(step, "`")[1]
-	pipeline = strings.NewReplacer(`\|`, "|", "OBJECT", "shop", "syncsh", `"$0"`).Replace(pipeline)
-	shell := exec.Command("sh", "-c", pipeline, app.c.cli)
-	shell.Env = app.c.command().Env
-	out, err := shell.Output()
-	if err != nil {
-		app.c.t.Fatalf("%s: %v", pipeline, err)
-	}
-	return strings.TrimSpace(string(out))
-}
-
-func (app *oldApplication) edit(old, replacement string) {
-	t := app.c.t
-	t.Helper()
-	source, err := os.ReadFile(app.script)
-	noError(t, err)
-	if !strings.Contains(string(source), old) {
-		t.Fatalf("the script lacks %q", old)
-	}
-	noError(t, os.WriteFile(app.script, []byte(strings.Replace(string(source), old, replacement, 1)), 0o600))
 }
 
 func (app *oldApplication) refused(reason string, args ...string) {

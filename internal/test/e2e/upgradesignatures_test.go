@@ -26,6 +26,13 @@ func TestGeneratedSignaturesOfRelease(t *testing.T) {
 	compareDeclarations(t, pythonDeclarations(generateBuiltins(t, released, tree, "py")), currentPython)
 }
 
+// announcedBreaks are the declarations that the changelog says have changed, in Python without the prefix Async.
+// Empty the list after recording a release.
+var announcedBreaks = []string{
+	"Pqueue.Configure", "Queue.Configure", // the result has every option
+	"Dict.set", "Kv.set", "Kv.swap", "Lease.attach", "Value.set", "Value.set_version", "Value.swap", // the value is required
+}
+
 // generateBuiltins returns a binary's client for the built-in objects in its source tree.
 func generateBuiltins(t *testing.T, program, tree, language string) string {
 	scripts, _ := filepath.Glob(filepath.Join(tree, "scripts/*.lua"))
@@ -73,7 +80,7 @@ func compareDeclarations(t *testing.T, released, current map[string]declaration)
 		switch now, ok := current[name]; {
 		case !ok:
 			t.Errorf("%s is gone", name)
-		case !now.accepts(old):
+		case !now.accepts(old) && !slices.Contains(announcedBreaks, strings.TrimPrefix(name, "Async")):
 			t.Errorf("%s has changed from %+v to %+v", name, old, now)
 		}
 	}

@@ -189,10 +189,12 @@ func firstDifference(found *history.Rehearsal) (method *history.Method, first *h
 	return method, first
 }
 
+// newRules is the machine version from which pcall is a savepoint, and objects are strict by default.
+const newRules = 15
+
 // followsFromRenewal reports whether a difference is that of a call that was logged under a script's old rules. The
 // rehearsal runs it under those that a deploy would get: pcall is a savepoint, and the object is strict.
 func followsFromRenewal(p *history.Past, found *history.Rehearsal, m *history.Method, d *history.Difference) bool {
-	const newRules = 15
 	refused := strings.Contains(d.Error, "expected integer, got string") || strings.Contains(d.Error, "tidy is private")
 	if found.Version < newRules || (!refused && !strings.HasSuffix(m.Name, ":attempt")) {
 		return false

@@ -59,8 +59,8 @@ type summary struct {
 	results   string
 }
 
-// generate creates and records the random run for a seed. A third of the runs begin with the
-// previous state machine version and are upgraded partway through. If possible, the upgrade happens
+// generate creates and records the random run for a seed. A third of the runs begin with an earlier
+// state machine version and are upgraded partway through. If possible, the upgrade happens
 // during a migration.
 func generate(seed uint64, version int) *run {
 	const entries = 120
@@ -68,6 +68,9 @@ func generate(seed uint64, version int) *run {
 	first, upgradeAt := version, -1
 	if seed%3 == 0 && version > 2 {
 		first, upgradeAt = version-1, g.IntN(entries/3)
+	}
+	if seed%6 == 3 && version >= newRules { // its scripts keep the old rules until they are deployed again
+		first = newRules - 1
 	}
 	g.commit(command.AppendUpgrade(nil, first))
 	g.commit(command.AppendSetting(nil, 0, 0, "instructions", 30_000), command.AppendSetting(nil, 0, 0, "events", 20), command.AppendOpenChosen(nil, session, 0))

@@ -283,7 +283,10 @@ func (h *history) caller(user string, c command.Head) *op {
 	switch {
 	case c.Kind == command.Open:
 		id := uint64(h.top()) + 1
-		if h.version > 1 {
+		switch {
+		case h.version > 15:
+			id = command.SessionID(command.SessionSeed(h.seed), id)
+		case h.version > 1:
 			id = command.SessionID(h.seed, id)
 		}
 		h.opened(id, user)

@@ -20,7 +20,9 @@
 //     after its installation;
 //   - a follower's disk put back to an old copy, across terms, under a leader that has its acknowledgements;
 //   - unequal election timeouts and, in every eighth seed, round trips of up to 500 ms and links of 10 or 20
-//     Mbit/s.
+//     Mbit/s;
+//   - in half of the other seeds, a backup destination that fails, hangs, loses replies and executes requests late, and
+//     to which two members may upload at once.
 //
 // Every second seed also restarts in-memory nodes too quickly for their cluster to survive, with partitions and a
 // model of gossip.
@@ -34,7 +36,8 @@
 // sessions.go models sessions, logs.go checks logs, votes and disks, and linear.go runs
 // porcupine. The counters in stats.go show that rare states were reached. links.go and
 // wide.go implement wide-area worlds. restarts.go and newcomer.go add gossip and bootstrap, for
-// members that restart without data. mutants.go runs mutation tests.
+// members that restart without data. backups.go checks the backup destination of
+// destination.go, to which uploader.go writes. mutants.go runs mutation tests.
 package main
 
 import (

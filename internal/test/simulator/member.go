@@ -61,6 +61,7 @@ type running struct {
 	*virtual.Process // nil while booting
 	startedAt        time.Duration
 	ticks            int
+	uploader         *uploader // nil without a backup destination
 
 	kept []raft.Save // Saves buffered because the disk is full
 	full bool        // the disk was full at the last tick
@@ -156,6 +157,7 @@ func (m *member) boot() error {
 		w.log("%v: %s", m, note)
 	}
 	m.recovered(rec)
+	m.startUploader()
 	w.log("%v starts: term %d, vote %d, snapshot %d, %d entries, commit %d, untrusted %v", m, rec.HardState.Term, rec.HardState.Vote,
 		m.Snapshot().Index, len(rec.Entries), rec.HardState.Commit, m.lossy)
 	return nil
@@ -472,7 +474,11 @@ func (m *member) Work(works []replica.Work, done *replica.Done) int {
 	for i := range works[:n] {
 		w := &works[i]
 		before := m.Applier.State()
+		isHousekeeping := m.uploader != nil && w.Kind == replica.WorkApply && m.Applier.IsHousekeeping(w.Entry)
 		m.Applier.Do(w, done)
+		if m.uploader != nil {
+			m.uploader.applied(w, isHousekeeping)
+		}
 		if w.Kind == replica.WorkApply && w.Entry.Index > before.Index {
 			m.w.history.applied(m, w.Entry, m.Applier.State())
 			m.compact(w.Entry.Index)

@@ -274,6 +274,7 @@ func (w *world) heal() {
 	}
 	w.abortLoad()
 	w.runUntil(w.Now + 5*time.Second) // let the last deadlines expire
+	w.backupsCatchUp()
 	w.oldFilesExpire()
 	w.converge()
 	w.timersRang()

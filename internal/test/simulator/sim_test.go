@@ -63,6 +63,15 @@ func TestReturnedDiskCountsForACommit(t *testing.T) {
 	}
 }
 
+// In this seed, the first deploy reaches a leader that has no recent version report from a restarted member.
+func TestFirstDeployWaitsForARestartedMember(t *testing.T) {
+	effort.Long(t)
+	const seed = 950717
+	if _, err := play(seed); err != nil {
+		t.Error(report(seed, err))
+	}
+}
+
 // Failures must be reproducible, so two runs with the same seed must produce the same trace of
 // events. The function playTraced runs a seed and records its trace. A run by the function play, which
 // records no trace, must have the same number of events and reach the same log index.

@@ -82,6 +82,11 @@ type stats struct {
 	Successions      int `done:"clusters bootstrapped in place of one whose members had all restarted"`
 	Withheld         int `done:"bootstraps withheld because a member might be running"`
 	Remedies         int `done:"clusters without voters ended as their status advises"`
+	Backups          int `done:"backups uploaded"`
+	DeletedPieces    int `done:"pieces of the log merged or pruned"`
+	HistoryReads     int `done:"backlogs sought on a member's disk"`
+	BackupGaps       int `done:"gaps in the destination reported"`
+	RestoredPoints   int `done:"points restored from the destination and checked"`
 	Events           int `done:"events"`
 	Dropped          int `injected:"messages lost"`
 	Doubled          int `injected:"messages doubled"`
@@ -116,6 +121,9 @@ type stats struct {
 	Traps            int `fault:"leaders kept from hearing of the next one"`
 	DeposedPairs     int `fault:"leaders deposed while paused with a follower"`
 	Jumps            int `injected:"clock jumps"`
+	FailedRequests   int `fault:"requests to the destination that failed"`
+	HungRequests     int `fault:"requests to the destination that hung"`
+	LostReplies      int `fault:"replies of the destination lost"`
 	Transfers        int `fault:"transfers of leadership begun"`
 	Added            int `fault:"learners added"`
 	Observers        int `fault:"observers added"`

@@ -50,6 +50,7 @@ type world struct {
 	net      network
 	clients  []*client
 	history  history
+	backups  *backups // nil without a backup destination
 	stats    stats
 
 	telling bool
@@ -66,6 +67,7 @@ func newWorld(seed uint64, telling bool, print func(string)) *world {
 		w.profile.widen(w.rng)
 	}
 	w.profile.drawExpiry(seed)
+	w.drawBackups()
 	w.net.init(w)
 	w.history.init(w)
 	w.makeMembers()
@@ -85,6 +87,9 @@ func (w *world) run() (err error) {
 			err = &failure{ownInvariant, fmt.Errorf("panic: %v\n%s", x, trace())}
 		}
 	}()
+	if w.backups != nil {
+		defer w.backups.end()
+	}
 	if w.seed%restartsEvery == 0 {
 		w.playRestarts()
 	}

@@ -1,11 +1,10 @@
--- An application as it was written for 0.16. TestUpgradeApplicationOfRelease adapts it.
-local tables = require("lib.tables")
+-- An application as it was written for 0.17. TestUpgradeApplicationOfRelease adapts it.
 
 ---@class Shop
 ---@field cards table<string, string>
 ---@field stock table<string, integer>
 ---@field refused integer
----@field prices table<string, number>
+---@field prices table<string, string>
 local Shop = object("shop")
 
 function Shop:init()
@@ -35,7 +34,6 @@ end
 function Shop.replicated:sell(item, n)
   local sold = pcall(take, self, item, n)
   if not sold then
-    self.stock[item] = self.stock[item] + n
     self.refused = self.refused + 1
   end
   return sold
@@ -45,7 +43,7 @@ function Shop.query:left(item)
   return self.stock[item], self.refused
 end
 
----@return table<integer, string>
+---@return string[]
 function Shop.query:items()
   local items = {}
   for item in pairs(self.stock) do
@@ -55,7 +53,7 @@ function Shop.query:items()
 end
 
 function Shop.query:cards_issued()
-  return tables.size(self.cards)
+  return table.size(self.cards)
 end
 
 function Shop.replicated:set_price(row)
