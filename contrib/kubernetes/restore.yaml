@@ -1,4 +1,4 @@
-# Restores the newest backup into a new volume for syncsh-0. Follow the steps in contrib/README.md.
+# Restores the newest state in the backup destination into a new volume for syncsh-0. Follow the steps in contrib/README.md.
 # A copy beside the original needs its own key in the Secret syncsh-key.
 apiVersion: v1
 kind: PersistentVolumeClaim
@@ -30,7 +30,7 @@ spec:
         - name: restore
           image: syncsh:latest
           imagePullPolicy: IfNotPresent
-          # To restore another backup, give its URL here. --users keeps the applications' logins.
+          # For an earlier state, add --at and a time. --users keeps the applications' logins.
           args: [restore, $(SYNCSH_BACKUP_TO), --name, syncsh-0, --users]
           envFrom:
             - secretRef: {name: syncsh-backup}

@@ -369,6 +369,26 @@ tests:
             exp_annotations:
               summary: A migration has been running for an hour
               description: "Its object is unavailable until it ends. syncsh status shows whether its cursor advances."
+  - name: one destination is down across a failover, and another cluster has a long delay
+    interval: 1m
+    input_series:
+      - {series: 'syncsh_backup_exposure_seconds{job="shop",instance="n1"}', values: '0 30 90 150 0 0 0'}
+      - {series: 'syncsh_alarms{job="shop",instance="n1",alarm="backup_behind"}', values: '0 1 1 1 0 0 0'}
+      - {series: 'syncsh_backup_exposure_seconds{job="shop",instance="n2"}', values: '0 0 0 0 210 270 0'}
+      - {series: 'syncsh_alarms{job="shop",instance="n2",alarm="backup_behind"}', values: '0 0 0 0 1 1 0'}
+      - {series: 'syncsh_backup_exposure_seconds{job="games",instance="n1"}', values: '0+60x6'}
+      - {series: 'syncsh_alarms{job="games",instance="n1",alarm="backup_behind"}', values: '0x6'}
+    alert_rule_test:
+      - {alertname: SyncshBackupBehind, eval_time: 1m, exp_alerts: []}
+      - {alertname: SyncshAlarm, eval_time: 3m, exp_alerts: []}
+      - alertname: SyncshBackupBehind
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop}
+            exp_annotations:
+              summary: The calls of the last 3m 30s are in no backup
+              description: "Losing the nodes would lose them. syncsh doctor shows the cause. See docs/BACKUP.md."
+      - {alertname: SyncshBackupBehind, eval_time: 6m, exp_alerts: []}
   - name: backups stop in one cluster, and in another only one node's schedule hangs
     interval: 1m
     input_series:
@@ -402,3 +422,32 @@ tests:
               summary: The certificate of n1 expires in 10d 0h 0m 0s
               description: "Its renewal is overdue. Replace its files, which the node loads without a restart."
       - {alertname: SyncshCertificateExpires, eval_time: 35m, exp_alerts: []}
+  - name: jobs wait in two queues, of which one is paused, and a third has dead letters
+    interval: 1m
+    input_series:
+      - {series: 'syncsh_queue_oldest_ready_seconds{job="shop",instance="n1",object="mail"}', values: '0+60x40 0x20'}
+      - {series: 'syncsh_queue_oldest_ready_seconds{job="shop",instance="n2",object="mail"}', values: '0+60x40 0x20'}
+      - {series: 'syncsh_queue_paused{job="shop",instance="n1",object="mail"}', values: '0x60'}
+      - {series: 'syncsh_queue_oldest_ready_seconds{job="shop",instance="n1",object="exports"}', values: '0+60x60'}
+      - {series: 'syncsh_queue_paused{job="shop",instance="n1",object="exports"}', values: '1x60'}
+      - {series: 'syncsh_queue_jobs{job="shop",instance="n1",object="mail",state="ready"}', values: '7x60'}
+      - {series: 'syncsh_queue_jobs{job="shop",instance="n1",object="mail",state="dead"}', values: '0x60'}
+      - {series: 'syncsh_queue_jobs{job="shop",instance="n1",object="hooks",state="dead"}', values: '3x40 0x20'}
+    alert_rule_test:
+      - {alertname: SyncshJobsWait, eval_time: 20m, exp_alerts: []}
+      - alertname: SyncshJobsWait
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop, object: mail}
+            exp_annotations:
+              summary: A ready job of mail has waited for 30m 0s
+              description: "Its workers are down, or can't keep up."
+      - {alertname: SyncshJobsWait, eval_time: 45m, exp_alerts: []}
+      - alertname: SyncshJobsDead
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop, object: hooks}
+            exp_annotations:
+              summary: hooks has 3 dead letters
+              description: "Its method details says why they failed. Revive or forget them."
+      - {alertname: SyncshJobsDead, eval_time: 45m, exp_alerts: []}
