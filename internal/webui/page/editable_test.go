@@ -46,7 +46,7 @@ func TestEditInsideALargeItem(t *testing.T) {
 		{`"store " .. i`, `shop.stores[1].sales = 1 shop.stores[1].customers[2].city = "Bodø"`, true},
 		{`"store " .. i`, rotate, false},
 		{`i`, rotate, false},
-		{`nil`, `table.remove(shop.stores, 1)`, false},
+		{`"store " .. i`, `table.insert(shop.stores, {})`, true},
 		{`"store " .. i`, `table.remove(shop.stores[1].customers, 1)`, false},
 	} {
 		must(admin.ExecLua(t.Context(), fmt.Sprintf(`
@@ -57,7 +57,7 @@ func TestEditInsideALargeItem(t *testing.T) {
 			end`, row.identity)))
 		at := location{"shop", []string{"stores", "1", "customers", "1", "city"}}
 		d := must(c.draft(t.Context(), at))
-		found := must(c.readEditable(t.Context(), at))
+		found := must(c.readEditable(t.Context(), at, false))
 		must(admin.ExecLua(t.Context(), row.meanwhile))
 		args := command.Path{found.guarded, found.value}.Append(nil)
 		_, late := write(t.Context(), admin, command.AppendExec(nil, editChunk("shop", found, false), args))
@@ -65,6 +65,10 @@ func TestEditInsideALargeItem(t *testing.T) {
 		if (late == nil) != row.applies || errors.Is(early, errChanged) == row.applies {
 			t.Errorf("%+v: got the errors %v and %v", row, early, late)
 		}
+	}
+	must(admin.ExecLua(t.Context(), `shop.stores[3], shop.stores[1].id, shop.stores[2].id = nil`))
+	if _, err := c.draft(t.Context(), location{"shop", []string{"stores", "1", "sales"}}); !strings.Contains(fmt.Sprint(err), "no field tells it") {
+		t.Errorf("large items with equal fields: got the error %v, want a refusal", err)
 	}
 }
 
