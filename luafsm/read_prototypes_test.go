@@ -87,6 +87,21 @@ func TestUnreadableInstances(t *testing.T) {
 	}
 }
 
+func TestCallable(t *testing.T) {
+	r := newTenantsRig(t)
+	for permission, want := range map[string]string{
+		"call":             "true",
+		"call:acme.wipe":   "true",
+		"call:@store":      "true",
+		"call:@store.wipe": "true",
+		"call:@store.kind": "false",
+		"call:@vault.wipe": "false",
+		"read:@store":      "false",
+	} {
+		r.expect(permission, r.queryWith(command.AppendCallable(nil, "acme", "wipe"), permission), want)
+	}
+}
+
 // A user from before machine version 4 may have a pattern with @. Up to version 15, that is the name of an object.
 func TestOldPatternWithAtSign(t *testing.T) {
 	r := newRigV1(t)

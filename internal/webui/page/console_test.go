@@ -238,7 +238,7 @@ func TestRecordsOfUnusualTables(t *testing.T) {
 	if size := len(must(json.Marshal(r))); r.formatRange() != "1..4" || r.Rows[2].Value.Size != 2 || !r.Rows[3].Value.Clipped || size > 2000 {
 		t.Errorf("large values: %s in %d bytes", r.formatRange(), size)
 	}
-	late := tableReader{client: admin, object: "shop", path: command.Path{codec.AppendString(nil, "large")}}
+	late := tableReader{timeline: c.timeline, object: "shop", path: command.Path{codec.AppendString(nil, "large")}}
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	if got := must(late.records(ctx, recordsQuery{})).formatRange(); got != "1..1>" {

@@ -5,12 +5,11 @@ import (
 
 	"github.com/syncsh/syncsh/internal/api"
 	"github.com/syncsh/syncsh/internal/command"
-	"github.com/syncsh/syncsh/internal/wire"
 )
 
 // indexes describes each of an object's declared indexes.
 func (c *Console) indexes(ctx context.Context, object string) (texts []string, err error) {
-	query := func(q []byte) (command.Result, error) { return c.client.Exec(ctx, wire.OpQuery, wire.Stale, q) }
+	query := func(q []byte) (command.Result, error) { return c.timeline.query(ctx, q) }
 	list, err := api.Indexes(query, object)
 	for _, ix := range list {
 		texts = append(texts, ix.String())

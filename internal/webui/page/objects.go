@@ -21,28 +21,40 @@ const objectsPerPage = 100
 type catalog struct {
 	mu    sync.Mutex
 	known *client.Description
-	index uint64 // log index at which known was read
+	index uint64 // log index at which known was last current
+	since uint64 // like index, but 0 if all objects must be read again
 }
 
 // forget makes the next request read all objects again.
 func (k *catalog) forget() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	k.since = 0
+}
+
+// goBack is like forget, and also accepts objects from a lower index.
+func (k *catalog) goBack() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
 	k.index = 0
+	k.since = 0
 }
 
 // current returns the objects. It reads from the connected node, so that it works without a
-// quorum.
+// quorum. If that node lags, the objects that are already known stand.
 func (k *catalog) current(ctx context.Context, c *client.Client) (*client.Description, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	d, index, err := c.DescribeSince(ctx, client.Stale, k.index)
+	d, index, err := c.DescribeSince(ctx, client.Stale, k.since)
 	if err != nil {
 		return nil, err
 	}
-	if d != nil {
-		k.known, k.index = d, index
+	if index < k.index {
+		return k.known, nil
 	}
+	k.known = cmp.Or(d, k.known)
+	k.index = index
+	k.since = index
 	return k.known, nil
 }
 

@@ -11,15 +11,15 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// probesMax bounds the verdicts that are remembered.
-const probesMax = 1000
+// verdictsMax bounds the verdicts that are remembered.
+const verdictsMax = 1000
 
 // permissions finds out what the login may do, so that the page offers nothing else. Only administrators
 // can list permissions, so it sends requests that need one but can't have an effect. Nodes log every
 // denied request, so each verdict is remembered until a page is loaded.
 type permissions struct {
 	mu       sync.Mutex
-	verdicts map[string]bool // by the probe's payload
+	verdicts map[string]bool
 }
 
 func (p *permissions) forget() {
@@ -28,24 +28,33 @@ func (p *permissions) forget() {
 	p.verdicts = nil
 }
 
-// probe reports whether a request gets past the check of its permission.
-func (p *permissions) probe(ctx context.Context, c *client.Client, op wire.Op, payload []byte) (bool, error) {
+// remember returns the verdict with the given key, and calls judge if there is none yet.
+func (p *permissions) remember(key string, judge func() (bool, error)) (bool, error) {
 	p.mu.Lock()
-	allowed, known := p.verdicts[string(payload)]
+	allowed, known := p.verdicts[key]
 	p.mu.Unlock()
 	if known {
 		return allowed, nil
 	}
-	_, err := c.Exec(ctx, op, wire.Stale, payload)
-	if err != nil && !denied(err) && client.CodeOf(err) != client.CodeBadArgument {
+	allowed, err := judge()
+	if err != nil {
 		return false, err
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.verdicts == nil || len(p.verdicts) >= probesMax {
+	if p.verdicts == nil || len(p.verdicts) >= verdictsMax {
 		p.verdicts = map[string]bool{}
 	}
-	p.verdicts[string(payload)] = !denied(err)
+	p.verdicts[key] = allowed
+	return allowed, nil
+}
+
+// probe reports whether a request gets past the check of its permission.
+func (c *Console) probe(ctx context.Context, op wire.Op, payload []byte) (bool, error) {
+	_, err := c.client.Exec(ctx, op, wire.Stale, payload)
+	if err != nil && !denied(err) && client.CodeOf(err) != client.CodeBadArgument {
+		return false, err
+	}
 	return !denied(err), nil
 }
 
@@ -57,27 +66,45 @@ func (c *Console) mayDeploy(ctx context.Context) (bool, error) {
 	if !c.mayReadAll() {
 		return false, nil
 	}
-	return c.permissions.probe(ctx, c.client, wire.OpQuery, command.AppendExecQuery(nil, command.ExecReadOnly, "return", nil))
+	return c.permissions.remember("deploy", func() (bool, error) {
+		return c.probe(ctx, wire.OpQuery, command.AppendExecQuery(nil, command.ExecReadOnly, "return", nil))
+	})
 }
 
 // mayUse reports whether the login may call a replicated method, or run a query.
-func (c *Console) mayUse(ctx context.Context, object string, m command.Method) (bool, error) {
+func (c *Console) mayUse(ctx context.Context, o command.Object, m command.Method) (bool, error) {
 	if all, err := c.mayDeploy(ctx); all || err != nil {
 		return all, err
 	}
-	invalidArgs := codec.AppendBool(nil, false) // no method can run with these
+	key := o.Name + ":" + m.Name + " of " + o.Prototype // a name may pass to another prototype
 	if m.Kind == command.Replicated {
-		// The leader rejects a call that is sent as a deploy, before the log and the call statistics.
-		// With a session in the header, the client doesn't open one.
-		call := command.AppendCall(nil, math.MaxInt64, 1, object, m.Name, invalidArgs)
-		return c.permissions.probe(ctx, c.client, wire.OpDeploy, call)
+		return c.permissions.remember("call "+key, func() (bool, error) { return c.mayCall(ctx, o.Name, m.Name) })
 	}
 	if c.mayReadAll() {
 		return true, nil
 	}
-	whole, err := c.permissions.probe(ctx, c.client, wire.OpQuery, command.AppendPageQuery(nil, command.PageQuery{Object: object}))
+	whole, err := c.permissions.remember("read "+o.Name+" of "+o.Prototype, func() (bool, error) {
+		return c.probe(ctx, wire.OpQuery, command.AppendPageQuery(nil, command.PageQuery{Object: o.Name}))
+	})
 	if whole || err != nil {
 		return whole, err
 	}
-	return c.permissions.probe(ctx, c.client, wire.OpQuery, command.AppendQuery(nil, object, m.Name, invalidArgs))
+	return c.permissions.remember("query "+key, func() (bool, error) {
+		return c.probe(ctx, wire.OpQuery, command.AppendQuery(nil, o.Name, m.Name, invalidArgs))
+	})
+}
+
+// invalidArgs are arguments with which no method can run.
+var invalidArgs = codec.AppendBool(nil, false)
+
+// mayCall asks the node. A probe can't tell, because a permission by prototype is checked only when the call runs.
+func (c *Console) mayCall(ctx context.Context, object, method string) (bool, error) {
+	res, err := c.client.Exec(ctx, wire.OpQuery, wire.Stale, command.AppendCallable(nil, object, method))
+	if denied(err) || client.CodeOf(err) == client.CodeBadArgument {
+		// Release 0.17 has neither that query nor such permissions. Its leader rejects a call that is sent as a
+		// deploy, before the log and the call statistics. With a session in the header, the client doesn't open one.
+		return c.probe(ctx, wire.OpDeploy, command.AppendCall(nil, math.MaxInt64, 1, object, method, invalidArgs))
+	}
+	values := codec.NewReader(res.Values)
+	return err == nil && values.Len() == 1 && values.Bool(), err
 }

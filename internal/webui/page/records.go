@@ -12,7 +12,6 @@ import (
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
-	"github.com/syncsh/syncsh/internal/wire"
 )
 
 // A page rereads its rows every second, so the cost must not depend on the table's size.
@@ -49,17 +48,17 @@ type recordsPage struct {
 // A tableReader reads the table at a path. It opens no cursor: each query sees the newest
 // state, and an idle page retains nothing on the node.
 type tableReader struct {
-	client *client.Client
-	object string
-	path   command.Path
-	index  uint64 // log index of the last read
+	timeline *timeline
+	object   string
+	path     command.Path
+	index    uint64 // log index of the last read
 	// enough is when to end a page early. Large values need a query each, which on a slow link
 	// would exceed the timeout.
 	enough time.Time
 }
 
 func (c *Console) tableReader(object string, path command.Path) *tableReader {
-	return &tableReader{client: c.client, object: object, path: path, enough: time.Now().Add(c.lookTimeout / 2)}
+	return &tableReader{timeline: c.timeline, object: object, path: path, enough: time.Now().Add(c.lookTimeout / 2)}
 }
 
 func (c *Console) records(ctx context.Context, q recordsQuery) (recordsPage, error) {
@@ -168,7 +167,7 @@ func (r *tableReader) entries(ctx context.Context, q command.PageQuery) (entries
 
 // sizeAt counts the entries of a nested table.
 func (r *tableReader) sizeAt(ctx context.Context, key []byte) (int, error) {
-	nested := tableReader{client: r.client, object: r.object, path: r.path.With(key)}
+	nested := tableReader{timeline: r.timeline, object: r.object, path: r.path.With(key)}
 	p, err := nested.query(ctx, command.PageQuery{Order: command.Ascending})
 	return p.Size, err
 }
@@ -182,24 +181,15 @@ func (r *tableReader) continues(ctx context.Context, key []byte, order command.O
 // query runs one stale read, which works without a quorum. It does not retry, as Exec would
 // for as long as the object is migrating: the page shows the error and polls again.
 func (r *tableReader) query(ctx context.Context, q command.PageQuery) (command.TablePage, error) {
-	type outcome struct {
-		result client.Result
-		err    error
-	}
 	q.Object = r.object
 	q.Path = r.path
 	q.Bytes = queryBytes
-	done := make(chan outcome, 1)
-	deadline, _ := ctx.Deadline()
-	r.client.DoContext(ctx, wire.OpQuery, wire.Stale, max(time.Until(deadline), time.Millisecond), command.AppendPageQuery(nil, q), func(res client.Result, err error) {
-		done <- outcome{res, err}
-	})
-	o := <-done
-	if o.err != nil {
-		return command.TablePage{}, o.err
+	res, err := r.timeline.queryOnce(ctx, command.AppendPageQuery(nil, q))
+	if err != nil {
+		return command.TablePage{}, err
 	}
-	r.index = o.result.Index
-	return command.DecodePage(o.result.Values)
+	r.index = res.Index
+	return command.DecodePage(res.Values)
 }
 
 // explainMigration replaces err with the progress of the object's migration, if it has one.

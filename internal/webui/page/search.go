@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/cli/records"
 	"github.com/syncsh/syncsh/internal/cli/scan"
 	"github.com/syncsh/syncsh/internal/command"
@@ -21,6 +20,9 @@ const (
 
 // searchWait is how long the first response waits for the result, so that a short search shows no progress.
 const searchWait = 100 * time.Millisecond
+
+// interruptionsMax limits how often a search starts over after losing its node, or the version that it reads.
+const interruptionsMax = 3
 
 // searchQuery selects one page of the matches in a table.
 type searchQuery struct {
@@ -57,22 +59,55 @@ type search struct {
 	index uint64
 	size  int
 	done  chan struct{}
-	err   error // set before done is closed
+	// These fields are set before done is closed.
+	err     error
+	stopped bool
+
+	wasLive       bool // when it began
+	interruptions int  // of the earlier attempts at this run
 }
 
-// search returns the matches of the tab's search, and starts that if it is new.
-func (c *Console) search(ctx context.Context, p *tab, q searchQuery) (matches, error) {
+// needsRepeat reports whether another attempt, at a live node, would give a better result.
+func (s *search) needsRepeat() bool {
+	select {
+	case <-s.done:
+		return !s.stopped && (!s.wasLive || (s.isInterrupted() && s.interruptions < interruptionsMax))
+	default:
+		return !s.wasLive
+	}
+}
+
+// isInterrupted reports whether the search has ended through no fault of its own.
+func (s *search) isInterrupted() bool {
+	select {
+	case <-s.done:
+		return isOutage(s.err) || errors.Is(s.err, scan.ErrLost)
+	default:
+		return false
+	}
+}
+
+// search returns the matches of the tab's search. It starts that if it is new, or if it has suffered from
+// an outage that is now over.
+func (c *Console) search(ctx context.Context, p *tab, q searchQuery, isLive bool) (matches, error) {
 	p.searchMu.Lock()
 	defer p.searchMu.Unlock()
 	if p.search != nil && q.Run < p.search.run {
 		return matches{}, errors.New("a later search has begun") // the page ignores this response
 	}
-	if p.search == nil || q.Run > p.search.run {
+	isNew := p.search == nil || q.Run > p.search.run
+	if isNew || (isLive && p.search.needsRepeat()) {
+		interruptions := 0
+		if !isNew && p.search.isInterrupted() {
+			interruptions = p.search.interruptions + 1
+		}
 		p.search = nil
 		started, err := c.startSearch(p.beginJob(), q)
 		if err != nil {
 			return matches{}, err
 		}
+		started.wasLive = isLive
+		started.interruptions = interruptions
 		p.search = started
 		select {
 		case <-started.done:
@@ -80,6 +115,7 @@ func (c *Console) search(ctx context.Context, p *tab, q searchQuery) (matches, e
 		}
 	}
 	out := p.search.page(q.Page)
+	out.Running = out.Running || (isLive && p.search.needsRepeat()) // it was interrupted just now
 	return out, c.addExpiries(ctx, q.Object, p.search.path, out.Rows)
 }
 
@@ -92,7 +128,7 @@ func (c *Console) startSearch(ctx context.Context, q searchQuery) (s *search, er
 	if s.Search, err = records.NewSearch(ctx, criteria, matchesMax, matchesBytesMax); err != nil {
 		return nil, err
 	}
-	cursor := staleSource(ctx, c.client).Open(q.Object)
+	cursor := c.staleSource(ctx).Open(q.Object)
 	first, err := cursor.Page(scan.All(s.path))
 	if err != nil {
 		return nil, err
@@ -106,7 +142,8 @@ func (c *Console) startSearch(ctx context.Context, q searchQuery) (s *search, er
 		defer close(s.done)
 		defer cursor.Close()
 		err := s.Scan(ctx, cursor, s.path, first)
-		if ctx.Err() == nil {
+		s.stopped = ctx.Err() != nil
+		if !s.stopped {
 			s.err = err
 		}
 	}()
@@ -114,12 +151,15 @@ func (c *Console) startSearch(ctx context.Context, q searchQuery) (s *search, er
 }
 
 // staleSource reads pages from the connected node, and so works without a quorum.
-func staleSource(ctx context.Context, c *client.Client) scan.Source {
+func (c *Console) staleSource(ctx context.Context) scan.Source {
 	return scan.Source{
-		Query: func(query []byte, _ bool) (command.Result, error) {
-			return c.Exec(ctx, wire.OpQuery, wire.Stale, query)
+		Query: func(query []byte, continues bool) (command.Result, error) {
+			if continues { // it has the index of the first page
+				return c.client.Exec(ctx, wire.OpQuery, wire.Stale, query)
+			}
+			return c.timeline.query(ctx, query)
 		},
-		Post: func(query []byte) { c.Do(wire.OpQuery, wire.Stale, 0, query, func(command.Result, error) {}) },
+		Post: func(query []byte) { c.client.Do(wire.OpQuery, wire.Stale, 0, query, func(command.Result, error) {}) },
 	}
 }
 
@@ -130,7 +170,7 @@ func (s *search) page(n int) matches {
 	select {
 	case <-s.done:
 		if s.err != nil {
-			failure = append(failure, "the search is incomplete: "+s.err.Error())
+			failure = append(failure, "the search is incomplete: "+asOutage(s.err).Error())
 		}
 	default:
 		out.Running = true

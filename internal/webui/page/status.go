@@ -2,13 +2,8 @@ package page
 
 import (
 	"cmp"
-	"context"
-	"errors"
 	"fmt"
 	"strings"
-	"sync"
-	"sync/atomic"
-	"time"
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/cli/top"
@@ -17,12 +12,8 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-const (
-	// lookEvery is the minimum interval between status requests, however often pages poll.
-	lookEvery = time.Second
-	// callsMax bounds the methods that are listed.
-	callsMax = 100
-)
+// callsMax bounds the methods that are listed.
+const callsMax = 100
 
 // status is the cluster's health and call statistics, as the console shows them.
 type status struct {
@@ -38,6 +29,8 @@ type status struct {
 
 	Alarms []alarm     `json:"alarms"`
 	State  *wire.Usage `json:"state"` // nil if no node reports it
+	// Backup is nil if no node that responds has a backup schedule.
+	Backup *client.BackupStatus `json:"backup"`
 
 	Login  string `json:"login"`  // see Console.Login
 	Acting string `json:"acting"` // the user that calls act for by default, if any
@@ -53,85 +46,9 @@ type alarm struct {
 	Text string `json:"text"`
 }
 
-// A monitor polls the cluster's status on behalf of all pages.
-type monitor struct {
-	mu       sync.Mutex
-	looked   time.Time
-	previous *client.Status // the baseline for rates
-	shown    status
-	trend    trend
-
-	// withheld is a string. Nodes log every denied request, so a denial is remembered. Reading it must
-	// not wait for mu, which is held while a node is silent.
-	withheld atomic.Value
-	recheck  atomic.Bool // the denial may be outdated
-}
-
-// recheckDenial makes the next status request ask for call statistics again. The denial holds until then.
-func (m *monitor) recheckDenial() { m.recheck.Store(true) }
-
-// denial returns the node's error if the user may not read all objects, and otherwise "".
-func (m *monitor) denial() string {
-	text, _ := m.withheld.Load().(string)
-	return text
-}
-
-// look returns the status, fetching it at most once per lookEvery. An outage is a status,
-// not an error.
-func (m *monitor) look(ctx context.Context, c *client.Client) (*status, error) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if time.Since(m.looked) >= lookEvery {
-		now, err := m.fetch(ctx, c)
-		switch {
-		case errors.Is(ctx.Err(), context.Canceled): // the page has left, which says nothing about the nodes
-		case denied(err): // the login is no longer valid, and retrying would not help
-			return nil, err
-		case err != nil:
-			m.shown = m.shown.unreachable(err)
-			m.trend = m.trend.with(sample{}, time.Now())
-			m.previous = nil // a rate must not span the outage
-		default:
-			view := top.New(m.previous, now)
-			m.shown = statusOf(view, now.Why)
-			m.shown.Withheld = m.denial()
-			m.shown.Alarms = alarmsOf(now)
-			m.shown.State = now.State
-			m.trend = m.trend.with(sampleOf(view, now), time.Now())
-			m.previous, m.looked = now, time.Now()
-		}
-	}
-	shown := m.shown
-	return &shown, nil
-}
-
-// samples returns the points of the charts.
-func (m *monitor) samples() trend {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return append(trend{}, m.trend...)
-}
-
-func (m *monitor) fetch(ctx context.Context, c *client.Client) (*client.Status, error) {
-	if m.denial() != "" && !m.recheck.Load() {
-		return c.Status(ctx)
-	}
-	now, err := c.StatusWithCalls(ctx)
-	if err != nil && !denied(err) {
-		return nil, err
-	}
-	m.recheck.Store(false)
-	if err != nil {
-		m.withheld.Store(err.Error())
-		return c.Status(ctx)
-	}
-	m.withheld.Store("")
-	return now, nil
-}
-
 // unreachable returns the status that follows s when no node responds.
 func (s status) unreachable(err error) status {
-	out := status{Health: "No node is responding: " + err.Error(), Withheld: s.Withheld}
+	out := status{Health: noNodeText(err), Withheld: s.Withheld}
 	for _, n := range s.Nodes {
 		out.Nodes = append(out.Nodes, top.Node{Name: n.Name, Addr: n.Addr})
 	}

@@ -1,7 +1,6 @@
 package page
 
 import (
-	"context"
 	"slices"
 	"testing"
 
@@ -21,17 +20,5 @@ func TestErrorsLeaveOutRetriedAttempts(t *testing.T) {
 	}
 	if want := []string{"script", "denied", "not_found"}; !slices.Equal(listed, want) || s.Retried != 5 {
 		t.Errorf("got %v and %d retried, want %v and 5", listed, s.Retried, want)
-	}
-}
-
-// A page that is reloaded cancels its request for the status. That is no outage.
-func TestCancelledStatusLeavesNoGap(t *testing.T) {
-	t.Parallel()
-	admin, _ := startShop(t)
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	var m monitor
-	if _, err := m.look(ctx, admin); err != nil || len(m.samples()) != 0 {
-		t.Errorf("got the error %v and the samples %+v, want neither", err, m.samples())
 	}
 }

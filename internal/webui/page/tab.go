@@ -17,11 +17,20 @@ type tab struct {
 	refreshed atomic.Int64 // when the objects were last read for completion, in Unix seconds
 	arrivals  play.Arrivals
 
+	setbackOnce sync.Once
+	setback     *setback // see firstSetback
+
 	searchMu sync.Mutex
 	search   *search // the latest one, if any
 
 	jobMu     sync.Mutex
 	cancelJob context.CancelFunc // ends the search or the replay, if there is one
+}
+
+// firstSetback returns the argument of its first call: the last setback from before the page showed any state.
+func (p *tab) firstSetback(latest *setback) *setback {
+	p.setbackOnce.Do(func() { p.setback = latest })
+	return p.setback
 }
 
 // beginJob stops the page's search or replay, and returns the context for the next one.

@@ -1,7 +1,6 @@
 package page
 
 import (
-	"context"
 	"slices"
 	"time"
 
@@ -9,12 +8,8 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/top"
 )
 
-const (
-	// trendSpan is how far back the charts reach.
-	trendSpan = 15 * time.Minute
-	// sampleEvery is the interval between statuses while no page polls, as when it is in the background.
-	sampleEvery = 2 * time.Second
-)
+// trendSpan is how far back the charts reach.
+const trendSpan = 15 * time.Minute
 
 // A sample is one point of the charts. A figure is missing if no node reported it.
 type sample struct {
@@ -58,26 +53,4 @@ func (t trend) with(s sample, now time.Time) trend {
 		return t
 	}
 	return append(t, s)
-}
-
-// keepSampling fetches the status until ctx is done. It pauses once no page has been open for trendSpan.
-func (c *Console) keepSampling(ctx context.Context) {
-	ticker := time.NewTicker(sampleEvery)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-		}
-		if time.Since(time.Unix(c.lastRequest.Load(), 0)) > trendSpan {
-			continue
-		}
-		look, cancel := context.WithTimeout(ctx, c.lookTimeout)
-		_, err := c.monitor.look(look, c.client)
-		cancel()
-		if err != nil { // the login is no longer valid
-			c.lastRequest.Store(0)
-		}
-	}
 }

@@ -2,9 +2,9 @@
 
 import {buildChart} from "./chart.js";
 import {setText} from "./draw.js";
-import {byteSize, callName, clusterName, number, short} from "./format.js";
+import {byteSize, callName, clusterName, duration, number, short} from "./format.js";
 import {$} from "./shared.js";
-import {cluster, noneNote, withheldNote} from "./status.js";
+import {cluster, exposureText, noneNote, withheldNote} from "./status.js";
 import {showTable} from "./table.js";
 
 export const clusterView = {section: "cluster", request: () => ["trend"], show: showCharts};
@@ -27,11 +27,22 @@ function showCharts(samples) {
   $("charts").replaceChildren(...[...cluster.withheld ? [] : ofCalls, ...ofMemory].map(chart => buildChart(chart, from, to)));
 }
 
+// describeBackups states facts. The alarms say what is wrong, so a node that has just started is not blamed.
+function describeBackups({location, age_seconds: age, log}) {
+  const last = location ? `Last backup: ${duration(age)} ago, ${location}` : "Last backup: none yet.";
+  if (!log) return [last, "The log is not uploaded, so a restore loses the calls since that backup."];
+  if (!log.uploads) return [last, "The exposure is known once a node has begun to upload the log."];
+  const gaps = (log.gaps || []).map(([before, end]) => `The log lacks the indexes from ${number(before + 1)} to ${number(end)}.`);
+  return [last, `Restorable up to index ${number(log.index)}, with an exposure of ${exposureText(log)}.`, ...gaps];
+}
+
 export function showCluster() {
   const alarms = cluster.alarms || [];
   $("alarms-heading").classList.toggle("error", alarms.length > 0);
   showTable("alarms", ["node", "alarm", "details"], alarms.map(a => [a.node, {text: a.name, style: "error"}, {text: a.text, style: "wrap"}]));
   setText("alarms-note", alarms.length ? "" : noneNote());
+
+  setText("backups", cluster.backup ? describeBackups(cluster.backup).join("\n") : noneNote());
 
   setText("cluster-id", "Nodes" + (cluster.cluster ? " of " + clusterName(cluster.cluster) : ""));
   showTable("nodes", ["node", "role", "address", "term", "applied", "lag", "calls/s", "trouble"], (cluster.nodes || []).map(n => n.alive

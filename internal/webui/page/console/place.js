@@ -4,6 +4,7 @@
 // #/VIEW/OBJECT/KEY/KEY?OPTION=TEXT. Anybody can write one, so opening a place only reads.
 
 import {patch, setText} from "./draw.js";
+import {number} from "./format.js";
 import {hasSecret} from "./session.js";
 import {$, act, input, make, over, world} from "./shared.js";
 
@@ -18,6 +19,7 @@ import {$, act, input, make, over, world} from "./shared.js";
 export const views = new Map();
 
 export let place = {view: "records", object: "", path: []};
+export let isLive = false; // a quorum has confirmed that the view is up to date
 let scrollTo = null; // where the first response for this place scrolls to
 let lastData = {view: "records", object: ""}; // where the button Data leads
 
@@ -70,6 +72,7 @@ export function showPlace() {
   }
   scrollTo = sameData ? {top: 0} : {top: 0, left: 0};
   setText("problem", "");
+  setText("lag", "");
   setText("script", "");
   $("tools").hidden = true;
   if (isSearch(before) && !isSearch(place)) act("stop");
@@ -110,11 +113,11 @@ for (const b of $("views").children) b.onclick = () => go(b.dataset.view === "re
 for (const b of $("parts").children) b.onclick = () => go({view: b.dataset.view, object: place.object});
 
 // poller returns a function that starts polling anew, and discards the responses that are
-// still in flight. request and show are as in a view. A slow request is repeated less often. So is
-// a failed one, which would crowd out the cluster's recent errors.
+// still in flight. request and show are as in a view.
 export function poller(request, show) {
   let turn = 0;
   let timer;
+  let lastTook = 0;
   return async function poll() {
     const mine = ++turn;
     const began = performance.now();
@@ -127,17 +130,36 @@ export function poller(request, show) {
     }
     const a = await act(...args);
     if (!a || mine !== turn) return;
-    const pause = show(a) ?? (a.lost ? 1000 : a.problem ? 4000 : Math.max(1000, 3 * (performance.now() - began)));
+    const took = a.problem || a.lag ? 0 : performance.now() - began;
+    const pause = show(a) ?? pauseAfter(a, Math.min(took, lastTook)); // a single slow one may have waited for a node
+    lastTook = took;
     if (!a.denied && pause !== false) timer = setTimeout(poll, pause);
   };
 }
 
+// pauseAfter returns the ms until the next poll. A slow request is repeated less often. So is a failed one,
+// which would crowd out the cluster's recent errors.
+function pauseAfter({lost, outage, problem}, took) {
+  if (lost || outage) return 1000;
+  return problem ? 4000 : Math.min(Math.max(3 * took, 1000), 3000);
+}
+
+// indexText names the state that a view of the present has read.
+export const indexText = index => (isLive ? "live, index " : "index ") + number(index);
+
 export const pollView = poller(() => views.get(place.view).request?.(), a => {
   const view = views.get(place.view);
+  isLive = !a.lag;
+  setText("lag", a.lag ? `Not live: ${a.lag}.` : "");
   setText("problem", a.problem || "");
   $(view.section).hidden = Boolean(a.problem) && !view.outlastsProblems?.();
   if (a.problem) return;
   if (scrollTo) $(view.section).querySelector(".scroll")?.scrollTo(scrollTo); // a hidden one can't be scrolled
   scrollTo = null;
   return view.show(a.view);
+});
+
+// Nothing is read while the page is hidden.
+document.addEventListener("visibilitychange", () => {
+  if (!document.hidden) pollView();
 });
