@@ -4,7 +4,7 @@ import ts from "typescript-eslint";
 // Prettier would otherwise spread one declaration or one unbraced branch over several lines.
 const layout = { files: ["sdk/**"], rules: { "one-var": ["error", "never"], curly: ["error", "multi-line"] } };
 
-const browser = ["addEventListener", "clearTimeout", "document", "history", "localStorage", "location", "performance", "sessionStorage", "setTimeout", "URLSearchParams"];
+const browser = ["addEventListener", "clearTimeout", "document", "Event", "history", "localStorage", "location", "performance", "sessionStorage", "setTimeout", "URLSearchParams"];
 const webConsole = {
   files: ["internal/webui/page/console/*.js"],
   languageOptions: { globals: Object.fromEntries(browser.map(name => [name, "readonly"])) },

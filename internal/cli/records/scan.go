@@ -163,12 +163,12 @@ func (sc *scanner) keepPending() error {
 	for i, m := range pending {
 		keys[i] = m.Key
 	}
-	return sc.cursor.Whole(sc.path, keys, func(e command.Entry) (err error) {
+	return sc.cursor.Whole(sc.path, keys, func(e command.Entry) error {
 		m := &pending[0]
 		pending = pending[1:]
 		m.Value = e.Value
 		if e.Value == nil {
-			if m.Size, err = sc.sizeOf(e.Key); err != nil {
+			if err := sc.describeLarge(m); err != nil {
 				return err
 			}
 		}
@@ -181,16 +181,23 @@ func (sc *scanner) keepPending() error {
 	})
 }
 
-// sizeOf returns the number of entries in the table at a key.
-func (sc *scanner) sizeOf(key []byte) (int, error) {
-	head, err := sc.cursor.Page(command.PageQuery{Path: sc.path.With(key)})
-	return head.Size, err
+// describeLarge fills in what a match has instead of its value.
+func (sc *scanner) describeLarge(m *Match) error {
+	if sc.ReadsFields {
+		o, err := ReadOutline(sc.cursor.Page, sc.path.With(m.Key))
+		m.Size = o.Size
+		m.Fields = o.Fields
+		return err
+	}
+	head, err := sc.cursor.Page(command.PageQuery{Path: sc.path.With(m.Key)})
+	m.Size = head.Size
+	return err
 }
 
 // addLarge searches a record that is larger than a page, by reading only the fields that are needed.
 func (sc *scanner) addLarge(key []byte) error {
-	size, err := sc.sizeOf(key)
-	if err != nil {
+	m := Match{Entry: command.Entry{Key: key}}
+	if err := sc.describeLarge(&m); err != nil {
 		return err
 	}
 	if sc.usesValue() {
@@ -213,7 +220,7 @@ func (sc *scanner) addLarge(key []byte) error {
 		needed, _ = sc.cursor.AppendFrom(append(needed, f.key...), nil, page) // the page is complete, so this sends no query
 		count++
 	}
-	sc.add(Match{Entry: command.Entry{Key: key}, Size: size}, append(codec.AppendMapLen(nil, count), needed...))
+	sc.add(m, append(codec.AppendMapLen(nil, count), needed...))
 	return nil
 }
 

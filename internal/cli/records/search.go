@@ -27,6 +27,9 @@ type Criteria struct {
 // A Search finds the entries that meet Criteria, for the console and for .table. One goroutine adds the
 // entries, and any may call Result.
 type Search struct {
+	// ReadsFields makes Scan fill in Match.Fields. It must be set before.
+	ReadsFields bool
+
 	clauses         Clauses
 	filter, groupBy *recordExpr   // nil if there is none
 	sort            []*recordExpr // for each of clauses.order, unless that is for the groups
@@ -42,8 +45,9 @@ type Search struct {
 
 // A Match is an entry that a Search has found.
 type Match struct {
-	command.Entry     // its Value is nil if it is a table that is larger than a page
-	Size          int // the entries of such a table
+	command.Entry         // its Value is nil if it is a table that is larger than a page
+	Size          int     // the entries of such a table
+	Fields        []Field // see Outline and Search.ReadsFields
 
 	order []lua.LValue // the value of each sort key
 }
@@ -146,7 +150,7 @@ func (s *Search) wants(m *Match) bool {
 }
 
 func (s *Search) keep(m *Match) {
-	kept := &Match{Entry: command.Entry{Key: bytes.Clone(m.Key), Value: bytes.Clone(m.Value)}, Size: m.Size, order: m.order} // or it would retain its page
+	kept := &Match{Entry: command.Entry{Key: bytes.Clone(m.Key), Value: bytes.Clone(m.Value)}, Size: m.Size, Fields: m.Fields, order: m.order} // or it would retain its page
 	s.result.Matches = append(s.result.Matches, kept)
 	s.bytes += kept.bytes()
 	if s.limit > 0 && (len(s.result.Matches) >= 2*s.limit || s.bytes/2 >= s.bytesMax) {
@@ -209,7 +213,7 @@ func (s *Search) count(key []byte, matches bool, err error) {
 }
 
 func (m *Match) bytes() int {
-	n := len(m.Key) + len(m.Value)
+	n := len(m.Key) + len(m.Value) + fieldBytes(m.Fields)
 	for _, v := range m.order {
 		text, _ := v.(lua.LString)
 		n += len(text)

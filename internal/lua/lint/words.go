@@ -18,6 +18,8 @@ type Words struct {
 	// Instances holds the objects created with object("name", "prototype"), and Prototypes
 	// their prototypes.
 	Instances, Prototypes map[string]bool
+	// First is the first of the Objects and Instances in the source, or "".
+	First string
 	// Computed is set if the script calls object with a name that is no literal.
 	Computed bool
 	// Methods is set if the script defines a replicated method or a query, at any depth.
@@ -117,6 +119,9 @@ func (w *Words) note(node any) {
 		}
 		if ok {
 			w.Objects[name.Value] = true
+		}
+		if w.First == "" && name != nil && (w.Objects[name.Value] || w.Instances[name.Value]) {
+			w.First = name.Value
 		}
 	}
 }

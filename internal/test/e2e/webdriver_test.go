@@ -26,6 +26,8 @@ type browserTab struct {
 	eval     func(expression string) (any, error)
 	// evalLeaving is like eval, for an expression that leads to another URL.
 	evalLeaving func(expression string) (any, error)
+	// pressEscape presses the real key, which a script can't.
+	pressEscape func()
 }
 
 // await waits until a JavaScript expression has a value. It retries after an error, because the page may
@@ -68,7 +70,12 @@ func startChromium(t *testing.T, _ string) func() browserTab {
 	return func() browserTab {
 		tab := browser.NewTab("")
 		navigate := func(url string) { tab.Must("Page.navigate", map[string]any{"url": url}, nil) }
-		return browserTab{t, navigate, tab.Eval, tab.Eval}
+		pressEscape := func() {
+			for _, kind := range []string{"rawKeyDown", "keyUp"} {
+				tab.Must("Input.dispatchKeyEvent", map[string]any{"type": kind, "key": "Escape", "code": "Escape", "windowsVirtualKeyCode": 27}, nil)
+			}
+		}
+		return browserTab{t, navigate, tab.Eval, tab.Eval, pressEscape}
 	}
 }
 
@@ -187,6 +194,7 @@ func (s webDriverSession) openTab(kind string) browserTab {
 		evalLeaving: func(expression string) (any, error) {
 			return s.send(map[string]any{"op": "leave", "tab": tab, "expression": expression})
 		},
+		pressEscape: func() { s.must(map[string]any{"op": "escape", "tab": tab}) },
 	}
 }
 

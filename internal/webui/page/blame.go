@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/webui/play"
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
@@ -59,6 +60,9 @@ func (c *Console) blame(ctx context.Context, p *tab, l location) (Blame, error) 
 	}
 	if err := c.withholdCalls(ctx, found.Calls); err != nil {
 		return Blame{}, err
+	}
+	for i, call := range found.Calls {
+		found.Calls[i].Call = play.WithoutREPLAdvice(call.Call)
 	}
 	return found, nil
 }

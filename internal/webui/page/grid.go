@@ -1,6 +1,7 @@
 package page
 
 import (
+	"bytes"
 	"cmp"
 	"maps"
 	"math"
@@ -8,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/syncsh/syncsh/internal/cli/luatext"
+	"github.com/syncsh/syncsh/internal/cli/records"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
@@ -23,7 +25,26 @@ const (
 // An entry is a row as it was read. Its Value is nil for a table that was too large to read.
 type entry struct {
 	command.Entry
-	size int // entries of that table
+	size   int             // entries of that table
+	fields []records.Field // of that table, if it is a record
+}
+
+// fieldValues is like fieldsOf, but also for a large record. A field that was too large to read is nil.
+func (e entry) fieldValues() map[string][]byte {
+	if e.Value != nil {
+		return fieldsOf(e.Value)
+	}
+	values := map[string][]byte{}
+	for _, f := range e.fields {
+		values[string(f.Key)] = f.Value
+	}
+	return values
+}
+
+// largeField returns the cell for a field that was too large to read.
+func (e entry) largeField(key []byte) *cell {
+	at := slices.IndexFunc(e.fields, func(f records.Field) bool { return bytes.Equal(f.Key, key) })
+	return &cell{Kind: kindTable, Size: e.fields[at].Size, Clipped: true}
 }
 
 // A grid is a list of entries, laid out for display.
@@ -101,27 +122,32 @@ func gridOf(entries []entry, asRecords bool, sort string) grid {
 	fields := make([]map[string][]byte, len(entries))
 	if asRecords {
 		for i, e := range entries {
-			fields[i] = fieldsOf(e.Value)
+			fields[i] = e.fieldValues()
 		}
 		g.Columns = columnsOf(fields, sort)
 	}
 	for i, e := range entries {
 		r := row{key: keyOf(e.Key)}
+		hasCells := len(g.Columns) > 0 && len(fields[i]) > 0
 		switch {
-		case e.Value == nil:
+		case !hasCells && e.Value == nil:
 			r.Value = &cell{Kind: kindTable, Size: e.size, Clipped: true}
-		case len(g.Columns) == 0 || len(fields[i]) == 0:
+		case !hasCells:
 			value := cellOf(e.Value, cellBytesMax)
 			r.Value = &value
 		default:
 			r.Cells = make([]*cell, len(g.Columns))
-			r.Others = len(fields[i])
+			r.Others = max(len(fields[i]), e.size)
 			for j, column := range g.Columns {
-				if encoded, ok := fields[i][string(column.encoded)]; ok {
-					value := cellOf(encoded, cellBytesMax)
-					r.Cells[j] = &value
-					r.Others--
+				switch encoded, ok := fields[i][string(column.encoded)]; {
+				case !ok:
+					continue
+				case encoded == nil:
+					r.Cells[j] = e.largeField(column.encoded)
+				default:
+					r.Cells[j] = new(cellOf(encoded, cellBytesMax))
 				}
+				r.Others--
 			}
 		}
 		g.Rows[i] = r
@@ -184,7 +210,7 @@ func columnOf(encoded []byte) column {
 func shareFields(records []map[string][]byte, counts map[string]int) bool {
 	records = slices.DeleteFunc(slices.Clone(records), func(fields map[string][]byte) bool { return len(fields) == 0 })
 	if len(records) == 1 {
-		return slices.ContainsFunc(slices.Collect(maps.Values(records[0])), func(value []byte) bool { return kindOf(value) != kindTable })
+		return slices.ContainsFunc(slices.Collect(maps.Values(records[0])), func(value []byte) bool { return value != nil && kindOf(value) != kindTable })
 	}
 	return slices.ContainsFunc(slices.Collect(maps.Values(counts)), func(n int) bool { return 2*n > len(records) })
 }

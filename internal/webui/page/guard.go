@@ -104,7 +104,7 @@ func isPinnable(e command.Entry) bool {
 	return e.Value != nil && kindOf(e.Value) != kindTable && !hasNaN(e.Value) && len(e.Key)+len(e.Value) <= pinBytesMax
 }
 
-func isID(e command.Entry) bool { return fieldName(e.Key) == idField && isPinnable(e) }
+func isID(e command.Entry) bool { return stringOf(e.Key) == idField && isPinnable(e) }
 
 func pinsOf(item string, fields []command.Entry) (pins []string) {
 	for _, e := range fields {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/cli/records"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 )
@@ -150,9 +151,13 @@ func (r *tableReader) entries(ctx context.Context, q command.PageQuery) (entries
 		for _, e := range p.Entries {
 			next := entry{Entry: e}
 			if e.Value == nil {
-				if next.size, err = r.sizeAt(ctx, e.Key); err != nil {
+				outline, err := r.outlineAt(ctx, e.Key)
+				if err != nil {
 					return nil, err
 				}
+				next.size = outline.Size
+				next.fields = outline.Fields
+				size += outline.ReadBytes
 			}
 			entries = append(entries, next)
 			size += len(e.Key) + len(e.Value)
@@ -165,11 +170,13 @@ func (r *tableReader) entries(ctx context.Context, q command.PageQuery) (entries
 	return entries, nil
 }
 
-// sizeAt counts the entries of a nested table.
-func (r *tableReader) sizeAt(ctx context.Context, key []byte) (int, error) {
-	nested := tableReader{timeline: r.timeline, object: r.object, path: r.path.With(key)}
-	p, err := nested.query(ctx, command.PageQuery{Order: command.Ascending})
-	return p.Size, err
+// outlineAt reads the outline of a nested table.
+func (r *tableReader) outlineAt(ctx context.Context, key []byte) (records.Outline, error) {
+	return records.ReadOutline(func(q command.PageQuery) (command.TablePage, error) {
+		nested := *r
+		nested.path = q.Path
+		return nested.query(ctx, q)
+	}, r.path.With(key))
 }
 
 // continues reports whether any entry follows key in the given order.

@@ -128,6 +128,7 @@ func (c *Console) startSearch(ctx context.Context, q searchQuery) (s *search, er
 	if s.Search, err = records.NewSearch(ctx, criteria, matchesMax, matchesBytesMax); err != nil {
 		return nil, err
 	}
+	s.ReadsFields = true
 	cursor := c.staleSource(ctx).Open(q.Object)
 	first, err := cursor.Page(scan.All(s.path))
 	if err != nil {
@@ -186,7 +187,7 @@ func (s *search) page(n int) matches {
 	out.Skip = min(max(n, 0), max(out.Kept-1, 0)/rowsPerPage) * rowsPerPage
 	var entries []entry
 	for _, m := range result.Matches[out.Skip:min(out.Skip+rowsPerPage, out.Kept)] {
-		entries = append(entries, entry{m.Entry, m.Size})
+		entries = append(entries, entry{m.Entry, m.Size, m.Fields})
 	}
 	out.grid = gridOf(entries, len(s.path) > 0, s.sort)
 	return out

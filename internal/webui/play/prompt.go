@@ -1,6 +1,7 @@
 package play
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,6 +18,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lazyregexp"
+	"github.com/syncsh/syncsh/internal/lua/lint"
 )
 
 const (
@@ -135,7 +137,7 @@ func (p *Prompt) add(kind, text string) {
 }
 
 // replAdvice matches the parts of messages that advise what only the REPL and the command line have.
-var replAdvice = lazyregexp.New(`, or repair the data with \.exec|; \.all shows everything, \.page opens a pager|; use --json to see everything|'\.load \w+' in the REPL or `)
+var replAdvice = lazyregexp.New(`, or repair the data with \.exec|; \.all shows everything, \.page opens a pager|; use --json to see everything|; --json shows all|'\.load \w+' in the REPL or `)
 
 // WithoutREPLAdvice returns a message as a page shows it.
 func WithoutREPLAdvice(text string) string { return replAdvice.ReplaceAllString(text, "") }
@@ -256,10 +258,10 @@ func (p *Prompt) explain(err error, source string) string {
 	return text + luatext.TracebackLines(err)
 }
 
-// Deploy deploys a script in the background and reports the outcome as a Line.
+// Deploy deploys a script in the background and reports the outcome as a Line. The name may be empty.
 func (p *Prompt) Deploy(name, source string) {
 	p.ended.Go(func() {
-		report, err := deploy.Run(p.ctx, p.cluster, []command.Script{{Name: name, Source: source}})
+		report, err := deploy.Run(p.ctx, p.cluster, []command.Script{{Name: cmp.Or(name, NewScriptName(source)), Source: source}})
 		if err != nil {
 			shell.AdviseMigrating(p.ctx, err, p.cluster)
 			p.add(LineRefused, luatext.ErrorText(err, false)+shell.DeployPlace(err))
@@ -268,4 +270,13 @@ func (p *Prompt) Deploy(name, source string) {
 		p.session.Refresh(p.ctx) // on failure, a later call refreshes the objects again
 		p.add(LineDeployed, strings.Join(report, "\n"))
 	})
+}
+
+// NewScriptName returns the name for a script that its user has not named: that of its first object.
+func NewScriptName(source string) string { return cmp.Or(FirstObject(source), "new") + ".lua" }
+
+// FirstObject returns the first object that a script defines or creates, or "".
+func FirstObject(source string) string {
+	words, _ := lint.WordsOf(source) // the deploy reports a syntax error
+	return words.First
 }

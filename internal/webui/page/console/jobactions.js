@@ -15,10 +15,12 @@ export function jobActions(methods, subject) {
   });
 }
 
-// queueActions is like jobActions for the whole queue. subject is {object, state, total}.
+// queueActions is like jobActions for the whole queue. subject is {object, state, total, waiting}, where waiting counts
+// the reserved and the delayed jobs.
 export function queueActions(methods, subject) {
   return offered(methods, subject, {
     revive_all: subject.total > 0 && {label: "Revive all", run: confirmReviveAll},
+    retry_now: {label: "Retry now", run: confirmRetryNow},
     purge: subject.total > 0 && {label: "Purge", run: confirmPurge},
     pause: {label: "Pause", run: confirmPause},
     resume: {label: "Resume", run: confirmResume},
@@ -51,7 +53,7 @@ function confirmRemove(action) {
   const {state, job} = action;
   confirmCall(action, {
     title: `Cancel job ${job.id}?`,
-    note: state === "reserved" ? "A worker may already be running it." : "",
+    note: state === "reserved" && !job.retries ? "A worker may already be running it." : "",
     constants: [`"${state}"`, job.place, job.id],
     inVain: `job ${job.id} is no longer where it was shown`,
   });
@@ -82,6 +84,7 @@ function confirmPurge(action) {
     title: `Purge ${count(total, state + " job")} of ${object}?`,
     note: `This removes the jobs that are ${state} when you confirm, up to that number, for good.`,
     verb: action.label,
+    stoppable: true,
     apply: progress => inBatches(action, progress, {
       verb: "Purged",
       constants: limit => [`"${state}"`, limit],
@@ -96,6 +99,7 @@ function confirmReviveAll(action) {
     title: `Revive ${count(total, "dead job")} of ${object}?`,
     note: "A job stays dead if another one has its key, or if the queue is full.",
     verb: action.label,
+    stoppable: true,
     apply: progress => inBatches(action, progress, {
       verb: "Revived",
       constants: (limit, [, , lastID = "nil"]) => [limit, lastID],
@@ -104,9 +108,24 @@ function confirmReviveAll(action) {
   });
 }
 
+function confirmRetryNow(action) {
+  openChange({
+    title: `Retry the failed jobs of ${action.object} now?`,
+    note: "This ends the backoff of every job that waits for a retry. One that fails again uses up a try.",
+    verb: action.label,
+    stoppable: true,
+    apply: progress => inBatches({...action, total: action.waiting}, progress, {
+      verb: "Ended the backoff of",
+      constants: (limit, [, cursor = "nil"]) => [limit, cursor],
+      isLast: ([, cursor = "nil"]) => cursor === "nil",
+      describeRest: () => "",
+    }),
+  });
+}
+
 // inBatches repeats a call that returns how many jobs it has handled, and how many are left. It never handles more
 // than the dialog showed, so it ends even while jobs keep arriving. constants gets the results of the previous call.
-async function inBatches(action, progress, {verb, constants, isLast}) {
+async function inBatches(action, progress, {verb, constants, isLast, describeRest = ([, left]) => ` ${count(Number(left), "job is", "jobs are")} ${action.state}.`}) {
   let handled = 0;
   let results = [];
   const summary = () => `${verb} ${count(handled, "job")}.`;
@@ -120,6 +139,6 @@ async function inBatches(action, progress, {verb, constants, isLast}) {
     handled += Number(results[0]);
     if (isLast(results) || !progress(summary() + " Continuing ...")) break;
   }
-  const left = count(Number(results[1]), "job is", "jobs are") + ` ${action.state}.`;
-  return handled ? {text: summary() + " " + left} : {text: "Nothing was changed. " + left, style: "error"};
+  const left = describeRest(results);
+  return handled ? {text: summary() + left} : {text: "Nothing was changed." + left, style: "error"};
 }

@@ -57,7 +57,7 @@ function buildForm(object, form) {
     isPreview = dryRun;
     showReport(result, {text: dryRun ? "Trying it ..." : "Calling ...", style: "dim"});
     const a = await submit("call", {call: {object, method: form.name, args, as: actingFor.value, dryRun}});
-    const report = a.problem ? problemReport(a) : dryRun ? previewReport(a.view) : {text: resultText(a.view)};
+    const report = a.problem ? problemReport(a) : dryRun ? previewReport(a.view) : {text: resultText(a.view, form.results)};
     if (mine === turn) showReport(result, report);
     result.scrollIntoView({block: "nearest"});
     if (!dryRun && (mine !== turn || !result.checkVisibility())) print(a.problem ? "error" : "out", `${object}:${form.name}: ${report.text}`);
@@ -93,7 +93,15 @@ function argumentsOf({name, syntax, optional}, text) {
   return [{name, text, syntax: optional && !text ? "lua" : syntax}];
 }
 
-const resultText = ({results, index}) => (results?.join("\n") ?? "No results.") + (index ? `\nApplied at index ${index}.` : "");
+/**
+ * @param {{results?: string[], index?: number}} outcome
+ * @param {string[]} names of the declared results; one without a name has ""
+ */
+function resultText({results, index}, names) {
+  const lines = results?.map((text, i) => names[i] ? `${names[i]} = ${text}` : text) ?? ["No results."];
+  return lines.join("\n") + (index ? `\nApplied at index ${index}.` : "");
+}
+
 const textInput = (tag, placeholder) => make(tag, {spellcheck: "false", autocapitalize: "off", autocomplete: "off", placeholder});
 
 function buildField(name, type, control, doc) {

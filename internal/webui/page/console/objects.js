@@ -28,7 +28,7 @@ export const pollObjects = poller(() => ["objects", {text: $("search").value, sk
   showEmpty();
 });
 
-const firstSteps = `This cluster has no objects yet. Write one with New, or deploy a script or a built-in object:
+const firstSteps = `This cluster has no objects yet. Write a script here, or deploy a file or a built-in object:
 
     syncsh deploy FILE.lua
     syncsh deploy kv`;
@@ -37,6 +37,7 @@ const firstSteps = `This cluster has no objects yet. Write one with New, or depl
 function showEmpty() {
   const isEmpty = !hasObjects && !place.object && place.view === "records";
   $("empty").hidden = !isEmpty;
+  $("first-script").hidden = !isEmpty || !cluster.mayDeploy;
   if (!isEmpty) return;
   $("records").hidden = true;
   setText("empty", cluster.mayDeploy ? firstSteps : "This cluster has no object that your login may use.");

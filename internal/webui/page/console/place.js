@@ -65,7 +65,9 @@ export function showPlace() {
   const view = views.get(place.view);
   const sameData = urlOf(tableAt(before)) === urlOf(tableAt(place)) && before.view === place.view;
   const hadFocus = document.querySelector("main").contains(document.activeElement);
-  for (const dialog of document.querySelectorAll("dialog")) dialog.close();
+  for (const dialog of document.querySelectorAll("dialog[open]")) {
+    if (dialog.dispatchEvent(new Event("cancel", {cancelable: true}))) dialog.close(); // it may have typing to ask about
+  }
   for (const section of document.querySelectorAll("main > section")) {
     if (section.id !== view.section) section.hidden = true;
     else if (!sameData) section.hidden = Boolean(view.request); // until its response arrives

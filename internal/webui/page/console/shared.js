@@ -1,11 +1,11 @@
 // The code that the console shares with the playground, as a module. The server inserts it here.
 
-/* global $, act, ask, firstObject, input, isLost, loseInputs, lostResponse, make, newScriptName, over, paint, print, running, say */
+/* global $, act, ask, input, isLost, loseInputs, lostResponse, make, over, paint, print, running, say */
 /* global showLine, stop, template */
 /* global secret:writable, world:writable */
 /* include shared.js */
 
-export {$, act, ask, firstObject, input, isLost, loseInputs, lostResponse, make, newScriptName, over, paint, print, running, say};
+export {$, act, ask, input, isLost, loseInputs, lostResponse, make, over, paint, print, running, say};
 export {secret, showLine, stop, template, world};
 
 export function setSecret(text) {

@@ -3,7 +3,7 @@
 import { createInterface } from "node:readline";
 import { argv, stdin, stdout } from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Capabilities, WebDriver, error } from "selenium-webdriver";
+import { Capabilities, Key, WebDriver, error } from "selenium-webdriver";
 import { Executor, HttpClient } from "selenium-webdriver/http/index.js";
 
 // A Builder could run Selenium Manager, which downloads drivers and sends statistics.
@@ -43,6 +43,9 @@ const commands = {
     const before = await loadedUrl();
     await driver.executeScript(expression);
     while ((await loadedUrl()) === before) await sleep(20);
+  },
+  async escape() {
+    await driver.actions().sendKeys(Key.ESCAPE).perform();
   },
   async evaluate({ expression }) {
     return driver.executeScript(`return (${expression})`);
