@@ -2,6 +2,7 @@ package page
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -93,24 +94,32 @@ var (
 	statusRequest = consoleRequest{Op: "move"}
 )
 
-// A node restarts with entries after its snapshot. However soon the page reads, its index never falls.
+// Nodes restart one after another, with entries after their snapshots. The page's index never falls.
 func TestIndexNeverFalls(t *testing.T) {
-	memnet.Test(t, func(t *testing.T) {
-		r := startOutageRig(t, 1)
-		var highest uint64
-		for range 3 {
-			for range 200 {
-				var page recordsPage
-				if r.ask(ordersRequest, &page).Problem == "" && (page.Index < highest || page.Size != 3) {
-					t.Fatalf("got %d orders at index %d, want 3 at index %d or later", page.Size, page.Index, highest)
+	for _, size := range []int{1, 3} {
+		memnet.Run(t, fmt.Sprint("nodes=", size), func(t *testing.T) {
+			r := startOutageRig(t, size)
+			time.Sleep(time.Second) // until every node has applied the log
+			var before recordsPage
+			if a := r.ask(ordersRequest, &before); a.Problem != "" {
+				t.Fatal(a.Problem)
+			}
+			highest := before.Index
+			r.killAll()
+			for i := range size {
+				r.Restart(i)
+				for range 100 {
+					var page recordsPage
+					if r.ask(ordersRequest, &page).Problem == "" && page.Index < highest {
+						t.Fatalf("got index %d after %d", page.Index, highest)
+					}
+					highest = max(highest, page.Index)
+					time.Sleep(30 * time.Millisecond)
 				}
-				highest = max(highest, page.Index)
-				time.Sleep(5 * time.Millisecond)
 			}
 			r.await(ordersRequest, `"size":3`)
-			r.Restart(0)
-		}
-	})
+		})
+	}
 }
 
 // After a power failure, one node of three is back, and can't tell that the end of its log is committed.
