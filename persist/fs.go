@@ -19,6 +19,9 @@ type FS interface {
 	Open(path string) (File, error)
 	// Create creates a file for reading and writing. It fails if the file exists.
 	Create(path string) (File, error)
+	// CreateUnnamed creates a file on the disk of a directory. The file is deleted when it is closed, or the
+	// process ends.
+	CreateUnnamed(dir string) (File, error)
 	// Rename replaces newpath atomically.
 	Rename(oldpath, newpath string) error
 	Remove(path string) error

@@ -25,6 +25,7 @@ type readOnlyFS struct{ fs FS }
 
 func (r readOnlyFS) MkdirAll(string) error               { return errReadOnly }
 func (r readOnlyFS) Create(string) (File, error)         { return nil, errReadOnly }
+func (r readOnlyFS) CreateUnnamed(string) (File, error)  { return nil, errReadOnly }
 func (r readOnlyFS) Rename(string, string) error         { return errReadOnly }
 func (r readOnlyFS) Remove(string) error                 { return errReadOnly }
 func (r readOnlyFS) SyncDir(string) error                { return errReadOnly }

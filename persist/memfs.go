@@ -50,7 +50,8 @@ type MemFS struct {
 	space int64 // free bytes; used only if the full field is set
 	full  bool  // space is limited
 
-	volatile bool // the file system was created by NewVolatileFS
+	volatile bool                 // the file system was created by NewVolatileFS
+	backing  func() (File, error) // see NewVolatileFSOn
 }
 
 type memDir struct {
@@ -72,7 +73,8 @@ type memNode struct {
 	durable []byte
 	writes  []memWrite // writes since the last Sync
 
-	blocks blocks // replaces the other fields in a volatile file system
+	blocks  blocks // replaces the other fields in a volatile file system
+	backing File   // replaces blocks; see NewVolatileFSOn
 }
 
 // memWrite is an unsynced write or, if data is nil, an unsynced Truncate.
@@ -381,6 +383,11 @@ func (m *MemFS) Create(path string) (File, error) {
 		return nil, &fs.PathError{Op: "create", Path: path, Err: fs.ErrExist}
 	}
 	n := &memNode{}
+	if m.backing != nil {
+		if n.backing, err = m.backing(); err != nil {
+			return nil, err
+		}
+	}
 	d.change(dirChange{to: name, node: n})
 	return m.open(n, path), nil
 }
@@ -516,6 +523,9 @@ func (l *memLock) Close() error {
 }
 
 func (m *MemFS) open(n *memNode, path string) File {
+	if n.backing != nil {
+		return sharedFile{n.backing}
+	}
 	if m.volatile {
 		return &n.blocks
 	}

@@ -13,3 +13,12 @@ var (
 )
 
 func rename(oldpath, newpath string) error { return os.Rename(oldpath, newpath) }
+
+// dropName makes the system delete a new file when it is closed. It takes ownership of f.
+func dropName(f *os.File) (*os.File, error) {
+	if err := os.Remove(f.Name()); err != nil {
+		f.Close()
+		return nil, err
+	}
+	return f, nil
+}

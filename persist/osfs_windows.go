@@ -29,6 +29,17 @@ func rename(oldpath, newpath string) error {
 	return err
 }
 
+// dropName makes the system delete a new file when it is closed. It takes ownership of f. Windows shows
+// the name until then.
+func dropName(f *os.File) (*os.File, error) {
+	f.Close()
+	reopened, err := os.OpenFile(f.Name(), os.O_RDWR|windows.O_FILE_FLAG_DELETE_ON_CLOSE, 0)
+	if err != nil {
+		return nil, errors.Join(err, os.Remove(f.Name()))
+	}
+	return reopened, nil
+}
+
 func lockFile(f *os.File) error {
 	const flags = windows.LOCKFILE_EXCLUSIVE_LOCK | windows.LOCKFILE_FAIL_IMMEDIATELY
 	err := windows.LockFileEx(windows.Handle(f.Fd()), flags, 0, 1, 0, new(windows.Overlapped))

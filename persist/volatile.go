@@ -14,6 +14,21 @@ func NewVolatileFS() FS {
 	return m
 }
 
+// NewVolatileFSOn is like NewVolatileFS, for data that exceeds the memory. The content of each file is an
+// unnamed file in a directory of another file system. The garbage collector closes that file.
+func NewVolatileFSOn(disk FS, dir string) FS {
+	m := NewMemFS()
+	m.volatile = true
+	m.backing = func() (File, error) { return disk.CreateUnnamed(dir) }
+	return m
+}
+
+// A sharedFile is one of several handles for a volatile file.
+type sharedFile struct{ File }
+
+func (sharedFile) Sync() error  { return nil }
+func (sharedFile) Close() error { return nil }
+
 const volatileBlockBytes = 32 << 10
 
 // blocks is an in-memory file that grows without copying. Bytes beyond size are zero.
