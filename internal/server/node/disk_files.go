@@ -2,6 +2,7 @@ package node
 
 import (
 	"errors"
+	"os"
 	"sync/atomic"
 
 	"github.com/syncsh/syncsh/internal/server/replica"
@@ -54,7 +55,7 @@ func (l *loop) watchFiles() error {
 		return nil
 	}
 	if _, err := l.dir.ReadNote(persist.IdentityFile); err != nil {
-		rescue, err := persist.Open("rescue", persist.Options{FS: persist.NewVolatileFS()})
+		rescue, err := persist.Open("rescue", persist.Options{FS: l.rescueFS()})
 		l.rescue.dir.Store(rescue)
 		return err
 	}
@@ -65,11 +66,19 @@ func (l *loop) watchFiles() error {
 	return nil
 }
 
+// rescueFS returns the place for the snapshots of a rescue. That is the memory, unless the state exceeds it.
+func (n *Node) rescueFS() persist.FS {
+	if !n.hasColdData() {
+		return persist.NewVolatileFS()
+	}
+	return persist.NewVolatileFSOn(persist.OSFS(), os.TempDir())
+}
+
 // errRescued marks an in-memory snapshot as failed, so that the log is not compacted.
 var errRescued = errors.New("the data directory no longer exists")
 
 // writeSnapshot writes v as a snapshot, and raises or clears the snapshot_failed alarm.
-func (n *Node) writeSnapshot(v *luafsm.Version, meta raft.SnapshotMeta) (raft.SnapshotMeta, error) {
+func (n *Node) writeSnapshot(v replica.Dumper, meta raft.SnapshotMeta) (raft.SnapshotMeta, error) {
 	if rescue := n.rescue.dir.Load(); rescue != nil {
 		if n.rescue.backupsWaiting.Load() == 0 {
 			return meta, errRescued

@@ -99,8 +99,7 @@ func (w *midwayTest) exec(calls int, source string) {
 // startSnapshot begins a snapshot that ends only when the applier waits for it, in virtual time. Stale reads must have a version then.
 func (w *midwayTest) startSnapshot() {
 	v, done := w.m.Publish(), make(chan struct{})
-	w.n.pins.snapshot.index = v.Index()
-	w.n.pins.snapshot.done = done
+	w.n.pins.dump = &dump{index: v.Index(), released: done}
 	time.AfterFunc(time.Minute, func() {
 		if w.n.stale.heldIndex() == 0 {
 			w.Error("stale reads wait for the snapshot")

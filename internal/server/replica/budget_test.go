@@ -46,6 +46,26 @@ func TestFullLogWaitsForItsSnapshot(t *testing.T) {
 	}
 }
 
+// A paced snapshot hands out the log's share evenly. It never exceeds that share, and leaves the next
+// snapshot as much as it has got itself.
+func TestLogPace(t *testing.T) {
+	const share = 1600
+	for _, c := range []struct {
+		start    uint64
+		progress float64
+		want     uint64
+	}{
+		{1000, 0, 1090}, {1000, 0.5, 1345}, {1000, 1, share},
+		{0, 0, 105}, {0, 1, 700},
+		{2000, 1, share},
+	} {
+		p := logPace{start: c.start, progress: c.progress}
+		if got := p.limit(share); got+1 < c.want || got > c.want {
+			t.Errorf("from %d bytes at %v: the limit is %d, want %d", c.start, c.progress, got, c.want)
+		}
+	}
+}
+
 // A member without a disk keeps its snapshot in memory, and drops that snapshot to make room for
 // one that it is receiving. If the member becomes the leader before the transfer completes, it must
 // take a new snapshot, so that it has one to send to its followers.
