@@ -83,7 +83,8 @@ func TestWriteLimitWaitsForItsVersion(t *testing.T) {
 }
 
 func TestWriteLimitCoversEveryTransaction(t *testing.T) {
-	r := newFullRig(t, MachineVersion, 128)
+	r := newFullRig(t, 15, 128) // only an upgrade keeps a call_bytes above the maximum
+	r.mustApply(command.AppendUpgrade(nil, MachineVersion))
 	r.expectPart("events", show(r.call("data", "send", 150)), textWriteLimit)
 	r.expectPart("new tables", r.exec(`local t = {} for i = 1, 30000 do t[i] = {} end data.rows = t`), textWriteLimit)
 	r.expectPart("tables as keys", r.exec(`local t = {} for i = 1, 20000 do t[i] = {[t] = true} end`), textWriteLimit)

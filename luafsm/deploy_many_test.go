@@ -124,7 +124,7 @@ func TestLoadAndItsTrialShareTheWriteLimit(t *testing.T) {
 	for writes, fits := range map[int]bool{100: true, 125: false} {
 		to := newFullRig(t, MachineVersion, 128)
 		to.mustDeploy("data.lua", countingScript("version = 2", fmt.Sprintf("self:count(%d)", writes)))
-		target := command.LoadTarget{Settings: to.m.limits.infos(), WriteLimit: to.m.Usage().WriteLimit}
+		target := command.LoadTarget{Settings: to.m.limits.infos(0), WriteLimit: to.m.Usage().WriteLimit}
 		target.Scripts = to.m.code.scripts
 		_, predicted := TryLoad(target, e.plan, e.pages, func() error { return nil })
 		to.stage(e)

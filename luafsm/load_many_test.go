@@ -65,7 +65,7 @@ func TestLoadAndItsTrialAreChargedAlike(t *testing.T) {
 	from.createInstances(500)
 	e := from.extract("t*")
 	to.mustDeploy("data.lua", countingScript("version = 2", "self:count(1)"))
-	target := command.LoadTarget{Settings: to.m.limits.infos()}
+	target := command.LoadTarget{Settings: to.m.limits.infos(0)}
 	target.Scripts = to.m.code.scripts
 	to.stage(e)
 	limit := to.m.meter.writeLimit()

@@ -455,6 +455,14 @@ function T.replicated:run(n) return "ran" end`,
 		with:    `bad_argument: invalid permission "read:@store": "@store" is not a valid object name`,
 		without: "",
 	},
+	"quirkNoSpilling": {
+		run: func(r *rig) string {
+			r.set(command.DerivedQuota, 1<<20)
+			return r.set(settingQuota, 9<<20)
+		},
+		with:    "",
+		without: "bad_argument: setting state_bytes: the voters hold at most 8388608 bytes, because the state may take twice the memory of the smallest voter",
+	},
 	"quirkNoEarlyCheck": {
 		body:    `return type(table.check_writes)`,
 		with:    "nil",

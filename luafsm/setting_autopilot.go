@@ -74,7 +74,7 @@ func (m *Machine) demoted(b []byte, member raft.ID, is bool) []byte {
 func (m *Machine) SetMembers(c raft.Configuration) { m.voters = len(c.Voters()) }
 
 func (v *Version) settingInfos() []command.SettingInfo {
-	infos := v.limits.infos()
+	infos := v.limits.infos(v.pinned)
 	for i := range infos {
 		if s := &infos[i]; s.Name == "voters" {
 			s.Default = float64(v.voters)

@@ -24,7 +24,7 @@ func TestCallBytesCannotOutgrowTheVoters(t *testing.T) {
 	r.setVotersMemory(512 << 20)
 	r.expectPart("too high a value", r.set("call_bytes", 128<<20+1), "bad_argument: setting call_bytes: the smallest voter has memory for at most 134217728")
 	r.expectCallBytes("after the refusal", 32<<20)
-	for _, s := range r.m.limits.infos() {
+	for _, s := range r.m.limits.infos(0) {
 		if s.Name == "call_bytes" && s.Most != 128<<20 {
 			t.Errorf("the listed maximum is %.0f, want %d", s.Most, 128<<20)
 		}

@@ -43,7 +43,7 @@ const (
 
 // Admit decides whether a transaction may be committed. The overdraft comes on top of what was excused.
 func (l *Limits) Admit(tx Transaction, e Excess) Verdict {
-	limit := l.base(e) + Overdraft + e.Waiting
+	limit := l.base(e) + l.overdraft() + e.Waiting
 	switch {
 	case tx.Usage <= tx.Ceiling:
 		return Fits
@@ -53,6 +53,14 @@ func (l *Limits) Admit(tx Transaction, e Excess) Verdict {
 		return Overdrawn
 	}
 	return Refused
+}
+
+// overdraft returns Overdraft, or more where pinned bytes lower the quota, since a reservation pins its timer.
+func (l *Limits) overdraft() int64 {
+	if inMemory := l.InMemory(l.Pinned); l.Bounded() && l.Default < inMemory && inMemory == l.InEffect() {
+		return ColdRatio * Overdraft
+	}
+	return Overdraft
 }
 
 // base returns the usage from which the overdraft and the excused growth count.

@@ -39,6 +39,7 @@ type roster struct {
 type memberCondition struct {
 	raft.Member
 	priority  int
+	tooSmall  bool  // for the state; see capacity.go
 	healthyMs int64 // responding, caught up and without a fault
 	downMs    int64 // not responding to this leader
 	demotedMs int64 // demoted by the autopilot, and not back since
@@ -58,7 +59,7 @@ func nextChange(r roster) (raft.ConfigChange, string) {
 	}
 	for _, v := range voters {
 		for _, l := range learners {
-			if l.Name == v.Name && l.Name != "" && min(v.downMs, l.healthyMs) >= replaceAfterMs {
+			if l.Name == v.Name && l.Name != "" && !l.tooSmall && min(v.downMs, l.healthyMs) >= replaceAfterMs {
 				return raft.ConfigChange{Remove: []raft.ID{v.ID}, Promote: []raft.ID{l.ID}},
 					fmt.Sprintf("replacing voter %s (%v), which is down, with the new node of that name (%v)", v.Name, v.ID, l.ID)
 			}
@@ -113,7 +114,7 @@ func longestDown(members []memberCondition, leastMs int64) (observer memberCondi
 
 // stableLearners returns the learners that may be promoted, the best one first.
 func stableLearners(learners []memberCondition) []memberCondition {
-	stable := slices.DeleteFunc(slices.Clone(learners), func(l memberCondition) bool { return l.healthyMs < stableAfterMs })
+	stable := slices.DeleteFunc(slices.Clone(learners), func(l memberCondition) bool { return l.healthyMs < stableAfterMs || l.tooSmall })
 	slices.SortStableFunc(stable, func(a, b memberCondition) int {
 		return cmp.Or(cmp.Compare(b.priority, a.priority), cmp.Compare(b.healthyMs, a.healthyMs))
 	})

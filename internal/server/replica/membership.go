@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -52,7 +53,7 @@ func (r *Replica) submitMember(t Ticket, payload []byte) {
 		}
 		return
 	}
-	if err := r.checkSpaceFor(rest); err != nil {
+	if err := cmp.Or(r.checkSpaceFor(rest), r.checkCapacityFor(rest)); err != nil {
 		r.fail(t, codeOf(err), err.Error())
 		return
 	}
@@ -144,7 +145,7 @@ func (r *Replica) roster() roster {
 	state, config := r.applied.Autopilot, r.Configuration()
 	out := roster{voters: r.votersTarget(), deadAfterMs: state.DeadAfterMs, upgrading: r.applied.Version < r.cfg.Runs}
 	for _, m := range config.Members {
-		s := memberCondition{Member: m}
+		s := memberCondition{Member: m, tooSmall: r.tooSmall(m.ID, 1)}
 		if o := r.reports.members[m.ID]; o != nil {
 			s.priority = o.Priority
 			if o.healthy {

@@ -164,6 +164,9 @@ func (r *Replica) postponedReason() string {
 	if m, waits := r.awaitedMember(); waits && r.IsLeader() {
 		return fmt.Sprintf("the leader is waiting for member %s to report its version", m.Name)
 	}
+	if !r.versionPending() {
+		return "the leader has yet to learn how large a state the voters hold"
+	}
 	return "the machine version is being raised"
 }
 

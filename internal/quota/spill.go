@@ -1,0 +1,116 @@
+package quota
+
+import "cmp"
+
+// With Limits.Spills, a higher quota adds no memory. A state beyond the room keeps its cold data on the voters'
+// disks, and the quota is limited to what they hold that way:
+//
+//	quota = min(Chosen, max(Default, min(8 × Derived − 7 × Pinned, Disk)))
+
+const (
+	// ColdRatio is by how much the size of cold data exceeds its memory. So a process holds at most that many rooms.
+	ColdRatio = 8
+	// DiskPerByte is the disk space for each byte of the state. It covers the scratch file, two snapshots, one that
+	// is being written, and one that is being sent.
+	DiskPerByte = 5
+)
+
+// A Bound is the reason why the voters hold no more than they do.
+type Bound int
+
+const (
+	ByMemory Bound = iota
+	ByPinned
+	ByDiskSpace
+	ByNoDisk // a voter holds no more than its room
+)
+
+// Bounded reports whether the voters' memory bounds the quota.
+func (l *Limits) Bounded() bool { return l.Spills && l.Derived > 0 }
+
+// Spilled reports whether a state with the given usage exceeds the voters' memory even when it is packed.
+func (l *Limits) Spilled(usage int64) bool { return l.Bounded() && usage > withMargin(l.Derived) }
+
+// InMemory returns the usage that the voters' memory holds, if so many of its bytes are pinned. It may be negative.
+func (l *Limits) InMemory(pinned int64) int64 { return ColdRatio*l.Derived - (ColdRatio-1)*pinned }
+
+// held returns the usage that the voters hold, if so many of its bytes are pinned.
+func (l *Limits) held(pinned int64) int64 {
+	return max(l.Default, min(l.InMemory(pinned), cmp.Or(l.Disk, Max)))
+}
+
+// Highest returns the quota that would be in effect if Max were chosen.
+func (l *Limits) Highest() int64 {
+	if !l.Bounded() {
+		return Max
+	}
+	return l.held(l.Pinned)
+}
+
+// nearly reports whether a limit falls short of the wanted one by no more than the margin.
+func nearly(limit, wanted int64) bool { return limit >= wanted-wanted/marginDivisor }
+
+// Most returns the highest quota that may be chosen. Every state pins something, so a little doesn't count.
+func (l *Limits) Most() int64 {
+	if most := l.held(0); l.Bounded() && nearly(l.Highest(), most) {
+		return most
+	}
+	return l.Highest()
+}
+
+// Bound returns the reason for Most.
+func (l *Limits) Bound() Bound {
+	switch disk := cmp.Or(l.Disk, Max); {
+	case disk <= l.Derived:
+		return ByNoDisk
+	case l.Most() < l.held(0):
+		return ByPinned
+	case disk < l.InMemory(0):
+		return ByDiskSpace
+	}
+	return ByMemory
+}
+
+// Lowered reports whether the quota is well below the chosen one, because the voters hold no more.
+func (l *Limits) Lowered() bool { return !nearly(l.InEffect(), l.Chosen) }
+
+// Overload returns by how much a usage exceeds what the voters' memory holds, or 0.
+func (l *Limits) Overload(usage int64) int64 { return max(usage-l.InMemory(l.Pinned), 0) }
+
+// PinnedCeiling returns the usage that a transaction may leave for the sake of the voters' memory, given the
+// Overload before it. Limits.Pinned is that after it. So at a full quota, a call can't trade cold bytes for pinned ones.
+func (l *Limits) PinnedCeiling(overload int64) int64 {
+	return max(l.Default, l.InMemory(l.Pinned)+overload)
+}
+
+// BesideOverload lowers a write limit by the memory that a spilled state needs beyond the room. That happens only
+// after an upgrade, or if a voter has lost memory. What remains suffices to delete in pages.
+func (l *Limits) BesideOverload(writeLimit, usage int64) int64 {
+	const leastDivisor = 8
+	return max(writeLimit-l.Overload(usage)/ColdRatio, writeLimit/leastDivisor)
+}
+
+// A Member is what one process can hold.
+type Member struct {
+	Room  int64
+	Rooms int // see Rooms
+}
+
+// Holds returns the usage that the member holds, if so many of its bytes are pinned.
+func (m Member) Holds(pinned int64) int64 {
+	own := Limits{Derived: m.Room, Default: m.Room, Disk: m.Room * int64(m.Rooms)}
+	return own.held(pinned)
+}
+
+// Fits reports whether the member has the memory and the disk for a state.
+func (m Member) Fits(usage, pinned int64) bool { return usage <= withMargin(m.Holds(pinned)) }
+
+// Rooms returns how many times its room a process holds with the given disk space: from 1 to ColdRatio. before is
+// the last result, or 0. A result rises only with space to spare, so that the quota doesn't follow each snapshot.
+func Rooms(room, diskSpace int64, before int) int {
+	rooms := func(space int64) int { return int(min(max(space/DiskPerByte/max(room, 1), 1), ColdRatio)) }
+	if now := rooms(diskSpace); before == 0 || now <= before {
+		return now
+	}
+	return max(rooms(diskSpace-diskSpace/ColdRatio), before)
+}
