@@ -244,6 +244,8 @@ type Migration = command.Migration
 //
 //		SnapshotBytes uint64 // size of the newest snapshot
 //
+//		Scratch *ScratchUsage // nil until the node has had cold data
+//
 //		Keys     []string // fingerprints of the cluster keys that the node has
 //		Insecure bool     // the node runs with --insecure
 //
@@ -376,6 +378,10 @@ type Alarm = wire.Alarm
 //		FailedTimerBytes int64
 //		// Packed reports that the small tables are packed, because the state would not fit otherwise.
 //		Packed bool
+//		// Spilled reports that the state exceeds the voters' memory, so that its cold data is in their scratch files.
+//		Spilled bool
+//		// PinnedBytes is the part of Bytes that can't become cold.
+//		PinnedBytes int64
 //		// Indexes are the largest indexes, in descending order of size. Bytes includes them, but Objects does not.
 //		Indexes []IndexUsage
 //		// WriteLimit is the memory that a call may now hold for its changes, or 0 if there is no limit.
@@ -398,6 +404,17 @@ type Alarm = wire.Alarm
 //		Bytes   int64
 //	}
 type Usage = wire.Usage
+
+// ScratchUsage describes the scratch file, in which a node keeps cold data.
+//
+//	type ScratchUsage struct {
+//		ColdBytes int64 // the data in it, including replaced pages until they are freed
+//		FileBytes int64 // the disk space that it takes
+//		// These count from the start of the node.
+//		ReadBytes    uint64
+//		WrittenBytes uint64
+//	}
+type ScratchUsage = wire.ScratchUsage
 
 // HolderUsage is one part of a node's memory budget.
 //

@@ -14,12 +14,25 @@ type Usage struct {
 	FailedTimerBytes int64 `msgpack:"failed_timer_bytes,omitempty" json:"failed_timer_bytes,omitempty"`
 	// Packed reports that the small tables are packed, because the state would not fit otherwise.
 	Packed bool `msgpack:"packed,omitempty" json:"packed,omitempty"`
+	// Spilled reports that the state exceeds the voters' memory, so that its cold data is in their scratch files.
+	Spilled bool `msgpack:"spilled,omitempty" json:"spilled,omitempty"`
+	// PinnedBytes is the part of Bytes that can't become cold.
+	PinnedBytes int64 `msgpack:"pinned_bytes,omitempty" json:"pinned_bytes,omitempty"`
 	// Indexes are the largest indexes, in descending order of size. Bytes includes them, but Objects does not.
 	Indexes []IndexUsage `msgpack:"indexes,omitempty" json:"indexes,omitempty"`
 	// WriteLimit is the memory that a call may now hold for its changes, or 0 if there is no limit.
 	WriteLimit int64 `msgpack:"write_limit,omitempty" json:"write_limit,omitempty"`
 	// Prototypes has the prototype of each object in Objects and Indexes, by which permissions may cover it.
 	Prototypes map[string]string `msgpack:"prototypes,omitempty" json:"-"`
+}
+
+// ScratchUsage describes the scratch file, in which a node keeps cold data.
+type ScratchUsage struct {
+	ColdBytes int64 `msgpack:"cold_bytes" json:"cold_bytes"` // the data in it, including replaced pages until they are freed
+	FileBytes int64 `msgpack:"file_bytes" json:"file_bytes"` // the disk space that it takes
+	// These count from the start of the node.
+	ReadBytes    uint64 `msgpack:"read_bytes" json:"read_bytes"`
+	WrittenBytes uint64 `msgpack:"written_bytes" json:"written_bytes"`
 }
 
 // IndexUsage is the size of one index of one object.

@@ -52,3 +52,19 @@ func TestStatusShowsTheExposure(t *testing.T) {
 		}
 	}
 }
+
+func TestStatusShowsColdData(t *testing.T) {
+	var b bytes.Buffer
+	WriteStatus(&b, &client.Status{
+		Cluster: "c", State: &client.Usage{Bytes: 400 << 20, Quota: 800 << 20, Packed: true, Spilled: true, PinnedBytes: 30 << 20},
+		Nodes: []client.StatusNode{
+			{Name: "a", Scratch: &client.ScratchUsage{ColdBytes: 350 << 20, FileBytes: 420 << 20}},
+			{Name: "b", Scratch: &client.ScratchUsage{WrittenBytes: 1}},
+			{Name: "c"},
+		},
+	})
+	const want = "state 400.0 MiB of 800.0 MiB (50 %), spilled, 30.0 MiB pinned\nscratch files: a 350.0 MiB cold in 420.0 MiB\n"
+	if !strings.HasSuffix(b.String(), want) {
+		t.Errorf("the status is\n%s\nwant it to end with\n%s", b.String(), want)
+	}
+}

@@ -36,6 +36,7 @@ function T.replicated:add(from, n) for i = from, from + n - 1 do self.rows[key(i
 function T.replicated:flip(from, n) for i = from, from + n - 1 do self.rows[key(i)] = self.rows[key(i)]:reverse() end end
 function T.replicated:delete(from, n) for i = from, from + n - 1 do self.rows[key(i)] = nil end end
 function T.replicated:churn(i, n, text) for j = 1, n do self.rows[key((i + j * 997) % 16000) .. "+"] = text end end
+function T.replicated:set(i, text) self.rows[key(i)] = text end
 function T.replicated:ignore(text) end
 function T.query:get(i) return self.rows[key(i)] end
 `
@@ -312,6 +313,32 @@ func TestRescueOfASpilledState(t *testing.T) {
 		defer raw.Close()
 		if size, err := raw.Size(); err != nil || size == 0 || uint64(size) != raw.Meta.Bytes {
 			t.Errorf("the backup has %d of %d bytes: %v", size, raw.Meta.Bytes, err)
+		}
+	})
+}
+
+// The status shows what is cold and what is pinned, and has neither for a state that fits.
+func TestStatusShowsColdData(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		n := startNode(t, Config{Name: "n1", Single: true, Data: t.TempDir(), Memory: spillMemory})
+		cl := deployTexts(t, n, 8)
+		s, err := cl.Status(t.Context())
+		if err != nil || s.State.Spilled || s.Nodes[0].Scratch != nil {
+			t.Fatalf("an empty state has the status %+v, %v", s, err)
+		}
+		const rows, long = textsPerRoom * 5 / 4, 100_000
+		mustForTexts(t, cl, "add", 0, rows)
+		_, err = cl.Call(t.Context(), "texts", "set", 0, strings.Repeat("x", long))
+		mustSucceed(t, err)
+		time.Sleep(10 * time.Second)
+		checkText(t, cl, 1000)
+		s, err = cl.Status(t.Context())
+		mustSucceed(t, err)
+		if u := s.State; !u.Spilled || u.PinnedBytes < long || u.PinnedBytes > 2*long {
+			t.Errorf("the state is %+v", u)
+		}
+		if u := s.Nodes[0].Scratch; u == nil || u.ColdBytes < rows*900 || u.FileBytes < u.ColdBytes || u.ReadBytes == 0 || u.WrittenBytes < rows*900 {
+			t.Errorf("the scratch file is %+v", u)
 		}
 	})
 }

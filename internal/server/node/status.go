@@ -154,6 +154,7 @@ func (l *loop) status() (s wire.NodeStatus) {
 	s.VotersTarget = applied.Autopilot.Voters
 	s.SnapshotIndex = uint64(l.replica.Snapshot().Index)
 	s.SnapshotBytes = l.replica.Snapshot().Bytes
+	s.Scratch = l.scratchUsage()
 	s.ProcessBytes = processBytes()
 	s.LogFirst = uint64(st.FirstIndex)
 	s.LogBytes = st.LogBytes
