@@ -14,7 +14,7 @@
 //	port         accepting and authenticating connections
 //	client       the requests of a client's connection
 //	peer         the connections between members
-//	disk, backup watching the data directory, and copying snapshots
+//	disk, backup watching the data directory and the scratch file, and copying snapshots
 //	status       health, alarms and the log
 //
 // The fields of Node are grouped by the goroutine that writes them. What only the loop uses is in
