@@ -1,0 +1,116 @@
+package state
+
+import lua "github.com/yuin/gopher-lua"
+
+// ReadAhead announces the page that a lookup of k in t would have to wait for, if any. The disk then reads the pages of
+// many keys in parallel. ReadAhead itself reads no page, and is neither charged nor recorded.
+func (t *Table) ReadAhead(view *Version, k lua.LValue) {
+	c := t.at(view)
+	sought, i, err := t.keyOf(k)
+	if !c.wide || err != nil {
+		return
+	}
+	var e *extent
+	if i > 0 {
+		e = c.ints.extentFor(i)
+	} else {
+		e = c.tree.extentFor(sought)
+	}
+	if e == nil {
+		return
+	}
+	if page := e.part(e.partFor(sought)).page; page.spill.cache.get(page.id) == nil {
+		page.spill.scratch.ReadAhead(page.at, page.end())
+	}
+}
+
+// extentFor returns the extent in which a lookup of k ends, or nil.
+func (n *node) extentFor(k key) *extent {
+	for n != nil {
+		i, found := n.search(k)
+		switch {
+		case found:
+			cold, _ := n.items[i].val.value().(*coldValue)
+			return (*extent)(cold)
+		case n.kids == nil:
+			return n.cold
+		}
+		n = n.kids[i]
+	}
+	return nil
+}
+
+func (n *intNode) extentFor(i int) *extent {
+	if n == nil {
+		return nil
+	}
+	for n.kids != nil {
+		n = n.kids[n.kidFor(i)]
+	}
+	return n.cold
+}
+
+func (e *extent) end() int64 { return e.at + int64(e.id.storedBytes()) }
+
+// A readAhead announces pages, so that the disk reads them in parallel. It joins those that nearly adjoin.
+type readAhead struct {
+	spill    *Spill // nil if nothing is pending
+	from, to int64
+}
+
+// add announces the pages of e, which may be nil, by the time of flush.
+func (r *readAhead) add(e *extent) {
+	const gapMax = 16 << 10
+	if e == nil {
+		return
+	}
+	for i := range e.partCount() {
+		page := e.part(i).page
+		from, to := page.at, page.end()
+		if r.spill == page.spill && from <= r.to+gapMax && r.from <= to+gapMax {
+			r.from = min(r.from, from)
+			r.to = max(r.to, to)
+			continue
+		}
+		r.flush()
+		*r = readAhead{page.spill, from, to}
+	}
+}
+
+func (r *readAhead) flush() {
+	if r.spill != nil {
+		r.spill.scratch.ReadAhead(r.from, r.to)
+		r.spill = nil
+	}
+}
+
+// announce announces the pages of n's children, and those of its own values.
+func (n *node) announce() {
+	var ahead readAhead
+	for i, kid := range n.kids {
+		ahead.add(kid.cold)
+		if i < len(n.items) {
+			cold, _ := n.items[i].val.value().(*coldValue)
+			ahead.add((*extent)(cold))
+		}
+	}
+	ahead.flush()
+}
+
+func (n *intNode) announce() {
+	var ahead readAhead
+	for _, kid := range n.kids {
+		ahead.add(kid.cold)
+	}
+	ahead.flush()
+}
+
+func (n *setNode) announce() {
+	var ahead readAhead
+	for i := range n.kids {
+		if cold := n.kids[i].cold; cold != nil {
+			ahead.add(cold.page)
+		}
+	}
+	ahead.flush()
+}
