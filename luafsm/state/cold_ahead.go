@@ -2,6 +2,9 @@ package state
 
 import lua "github.com/yuin/gopher-lua"
 
+// MayBeCold reports whether t, in a store that spills, is a table whose lookups may wait for the disk.
+func (t *Table) MayBeCold() bool { return t.inState && t.at(nil).wide }
+
 // ReadAhead announces the page that a lookup of k in t would have to wait for, if any. The disk then reads the pages of
 // many keys in parallel. ReadAhead itself reads no page, and is neither charged nor recorded.
 func (t *Table) ReadAhead(view *Version, k lua.LValue) {
@@ -113,4 +116,38 @@ func (n *setNode) announce() {
 		}
 	}
 	ahead.flush()
+}
+
+// announceRewrites announces the pages that a step of the spiller will read in order to rewrite them, if it begins with
+// the child at turn, and frees the given bytes. A round lasts long enough for the system to have dropped those pages.
+func (n *node) announceRewrites(turn, bytes int) {
+	var ahead readAhead
+	for j := 0; j < len(n.kids) && bytes > 0; j++ {
+		if kid := n.kids[(j+turn)%len(n.kids)]; kid.cold != nil && !kid.settled {
+			bytes -= ahead.addChanged(kid.cold, kid.items)
+		}
+	}
+	ahead.flush()
+}
+
+func (n *intNode) announceRewrites(turn, bytes int) {
+	var ahead readAhead
+	var cells [intsMax]cell
+	for j := 0; j < len(n.kids) && bytes > 0; j++ {
+		if kid := n.kids[(j+turn)%len(n.kids)]; kid.cold != nil && !kid.settled {
+			bytes -= ahead.addChanged(kid.cold, kid.appendCells(cells[:0]))
+		}
+	}
+	ahead.flush()
+}
+
+// addChanged is like add, for the parts of a leaf that can take some of its overlay. It returns how much they can take.
+func (r *readAhead) addChanged(e *extent, overlay []cell) (bytes int) {
+	for i := range e.partCount() {
+		if spillable := spillableBytes(e.overlayOf(i, overlay)); spillable > 0 {
+			r.add(e.part(i).page)
+			bytes += spillable
+		}
+	}
+	return bytes
 }

@@ -71,6 +71,7 @@ func (s *Store) settleTree(n *node) *node {
 	for i := range n.items {
 		s.freezeValue(&n.items[i])
 	}
+	n.announceRewrites(sp.turn, sp.left)
 	for j := range n.kids {
 		i := (j + sp.turn) % len(n.kids)
 		if !n.kids[i].settled && sp.left > 0 {
@@ -91,6 +92,7 @@ func (s *Store) settleInts(n *intNode) *intNode {
 	}
 	sp := &s.spiller
 	n = s.ownInts(n)
+	n.announceRewrites(sp.turn, sp.left)
 	for j := range n.kids {
 		i := (j + sp.turn) % len(n.kids)
 		if !n.kids[i].settled && sp.left > 0 {

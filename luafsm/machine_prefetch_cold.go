@@ -1,0 +1,186 @@
+package luafsm
+
+import (
+	"bytes"
+	"math"
+	"strconv"
+	"strings"
+
+	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/luafsm/state"
+	lua "github.com/yuin/gopher-lua"
+)
+
+// A call that reaches cold data waits for the disk, and calls run one at a time. So the machine announces the pages
+// of a batch's next calls, which the system then reads in parallel.
+//
+// Their keys are guessed from a sample: the machine notes which keys a call uses in cold tables, and how each follows
+// from an argument. The later calls of that method most likely do the same. A wrong guess only costs time.
+
+const (
+	// readAheadCalls is how far a sample looks ahead. It is about the queue depth at which an SSD is fastest.
+	readAheadCalls = 32
+	// A sample notes the first sampleKeysMax keys, and compares them with the first sampleArgsMax arguments.
+	sampleKeysMax = 4
+	sampleArgsMax = 4
+	// Longer arguments are not taken for keys.
+	sampleArgBytesMax = 256
+)
+
+// A keySample has the keys that a call has used in cold tables. They don't outlive the batch, between whose calls no table moves.
+type keySample struct {
+	on    bool // the running call is the sample
+	count int
+	keys  [sampleKeysMax]tableKey
+}
+
+type tableKey struct {
+	table *state.Table
+	key   lua.LValue
+}
+
+func (s *keySample) note(t *state.Table, k lua.LValue) {
+	if s.on { // this much is inlined
+		s.add(t, k)
+	}
+}
+
+func (s *keySample) add(t *state.Table, k lua.LValue) {
+	if s.count == len(s.keys) || !t.MayBeCold() {
+		return
+	}
+	switch k.(type) {
+	case lua.LString, lua.LNumber:
+		if used := (tableKey{t, k}); s.count == 0 || s.keys[s.count-1] != used { // an update reads and then writes
+			s.keys[s.count] = used
+			s.count++
+		}
+	}
+}
+
+// A readAhead follows a batch that is applied to a state with cold data.
+type readAhead struct {
+	sampled   []byte // the command of the sample
+	announced uint64 // bit i is set if the pages of the i-th next command have been announced
+}
+
+// next precedes each command. That becomes a sample, unless its pages have been announced, or it is the last.
+func (r *readAhead) next(m *Machine) {
+	sample := &m.prog.x.sample
+	r.announce(sample, m.batch)
+	ahead := m.batch
+	r.sampled, _ = ahead.Bytes()
+	*sample = keySample{on: r.announced&1 == 0 && ahead.Left() > 0}
+	r.announced >>= 1
+}
+
+// announce follows the last command's sample for the calls of the same method in the rest of the batch.
+func (r *readAhead) announce(sample *keySample, ahead codec.Decoder) {
+	if sample.count == 0 {
+		return
+	}
+	call, ok := decodeLikelyCall(r.sampled)
+	if !ok {
+		return
+	}
+	rules := make([]keyRule, 0, sampleKeysMax)
+	for _, used := range sample.keys[:sample.count] {
+		if rule, ok := ruleFor(used, &call); ok {
+			rules = append(rules, rule)
+		}
+	}
+	for i := 0; i < readAheadCalls && len(rules) > 0; i++ {
+		cmd, err := ahead.Bytes()
+		if err != nil {
+			return
+		}
+		next, ok := decodeLikelyCall(cmd)
+		if !ok || !bytes.Equal(next.method, call.method) || !bytes.Equal(next.object, call.object) {
+			continue
+		}
+		r.announced |= 1 << i
+		for _, rule := range rules {
+			rule.table.ReadAhead(nil, rule.keyFor(&next))
+		}
+	}
+}
+
+// A likelyCall is what a command that has not been validated seems to be.
+type likelyCall struct {
+	object, method []byte
+	args           [sampleArgsMax]likelyArg
+}
+
+// A likelyArg is a short string or an integer. It is zero for any other argument.
+type likelyArg struct {
+	text      []byte
+	integer   int64
+	isInteger bool
+}
+
+// String returns the argument as concatenation would.
+func (a likelyArg) String() string {
+	if a.isInteger {
+		return strconv.FormatInt(a.integer, 10)
+	}
+	return string(a.text)
+}
+
+func decodeLikelyCall(cmd []byte) (call likelyCall, ok bool) {
+	d := codec.NewDecoder(command.WithoutBy(cmd))
+	if h, err := command.DecodeHead(&d); err != nil || h.Kind != command.Call {
+		return call, false
+	}
+	r := d.Reader()
+	call.object = r.Bytes()
+	call.method = r.Bytes()
+	for i := range min(r.Len(), sampleArgsMax) {
+		switch r.Peek() {
+		case codec.KindString:
+			if text := r.Bytes(); len(text) <= sampleArgBytesMax {
+				call.args[i].text = text
+			}
+		case codec.KindInt, codec.KindFloat:
+			if n := r.Number(); n == math.Trunc(n) && math.Abs(n) < 1<<53 {
+				call.args[i] = likelyArg{integer: int64(n), isInteger: true}
+			}
+		default:
+			return call, r.Err() == nil // skipping a table could take long
+		}
+	}
+	return call, r.Err() == nil
+}
+
+// A keyRule says how a key follows from an argument: it is that number, or that text with a prefix and a suffix.
+type keyRule struct {
+	table          *state.Table
+	arg            int
+	isNumber       bool
+	prefix, suffix string
+}
+
+// ruleFor returns the rule that explains the most of a key.
+func ruleFor(used tableKey, call *likelyCall) (rule keyRule, ok bool) {
+	key, _ := used.key.(lua.LString)
+	longest := 0
+	for i, arg := range call.args {
+		if arg.isInteger && used.key == lua.LNumber(arg.integer) {
+			return keyRule{table: used.table, arg: i, isNumber: true}, true
+		}
+		text := arg.String()
+		if at := strings.LastIndex(string(key), text); at >= 0 && len(text) > longest {
+			longest = len(text)
+			rule = keyRule{table: used.table, arg: i, prefix: string(key[:at]), suffix: string(key[at+len(text):])}
+		}
+	}
+	return rule, longest > 0
+}
+
+func (r *keyRule) keyFor(call *likelyCall) lua.LValue {
+	arg := call.args[r.arg]
+	if r.isNumber {
+		return lua.LNumber(arg.integer)
+	}
+	return lua.LString(r.prefix + arg.String() + r.suffix)
+}
