@@ -340,5 +340,9 @@ func TestStatusShowsColdData(t *testing.T) {
 		if u := s.Nodes[0].Scratch; u == nil || u.ColdBytes < rows*900 || u.FileBytes < u.ColdBytes || u.ReadBytes == 0 || u.WrittenBytes < rows*900 {
 			t.Errorf("the scratch file is %+v", u)
 		}
+		mustForTexts(t, cl, "flip", 0, rows)
+		if h := holderUsage(n, "cold"); h.Bytes < h.Limit/2 || h.Bytes > h.Limit {
+			t.Errorf("the cache and the bookkeeping take %+v", h)
+		}
 	})
 }
