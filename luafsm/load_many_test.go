@@ -73,7 +73,7 @@ func TestLoadAndItsTrialAreChargedAlike(t *testing.T) {
 	used := limit - to.m.store.AllowanceLeft()
 	for limit, fits := range map[int64]bool{used: true, used - 1000: false} {
 		target.WriteLimit = limit
-		if _, err := TryLoad(target, e.plan, e.pages, func() error { return nil }); (err == nil) != fits {
+		if _, err := TryLoad(target, e.plan, &e.pages, Options{Room: LeastRoom}, func() error { return nil }); (err == nil) != fits {
 			t.Errorf("the load has used %d bytes, and a trial with %d ends with %v", used, limit, err)
 		}
 	}

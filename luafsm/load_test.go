@@ -16,7 +16,7 @@ import (
 // An extract is what a client has read from a backup.
 type extract struct {
 	plan  command.LoadPlan
-	pages [][]byte
+	pages PageList
 }
 
 func (r *rig) tryExtract(patterns ...string) (e extract, err error) {
@@ -24,7 +24,7 @@ func (r *rig) tryExtract(patterns ...string) (e extract, err error) {
 	v := r.m.Publish()
 	defer v.Release()
 	must(v.Dump(&dump))
-	e.plan, e.pages, err = Extract(&dump, patterns, Options{})
+	e.plan, err = Extract(&dump, patterns, Options{}, &e.pages)
 	e.plan.Replace = true
 	return e, err
 }

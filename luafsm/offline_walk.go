@@ -16,8 +16,8 @@ type Cell struct {
 	Parent   *Cell      // the entry that holds the table; nil for a field of the object
 }
 
-// Walk visits every entry of an object, at any depth. An entry that holds a table follows that
-// table's entries. It visits none if there is no such object.
+// Walk visits every entry of an object, at any depth, in the order of the keys. An entry that holds a table
+// follows that table's entries. It visits none if there is no such object.
 func (v *Version) Walk(object string, visit func(Cell)) {
 	if root, ok := state.TableOf(objectIn(v, object)); ok {
 		v.walk(root, nil, visit)
@@ -26,7 +26,11 @@ func (v *Version) Walk(object string, visit func(Cell)) {
 
 func (v *Version) walk(t *state.Table, parent *Cell, visit func(Cell)) {
 	length := lua.LNumber(t.Len(v.state))
-	t.Each(v.state, func(key, value lua.LValue) bool {
+	for r := t.Range(v.state, lua.LNil, false); ; {
+		key, value, ok := r.Next()
+		if !ok {
+			return
+		}
 		n, isNumber := key.(lua.LNumber)
 		inList := isNumber && n >= 1 && n <= length && isSafeUint(float64(n))
 		cell := Cell{Key: key, Value: value, TableKey: lua.LNil, InList: inList, Parent: parent}
@@ -39,6 +43,5 @@ func (v *Version) walk(t *state.Table, parent *Cell, visit func(Cell)) {
 			v.walk(inner, new(cell), visit)
 		}
 		visit(cell)
-		return true
-	})
+	}
 }

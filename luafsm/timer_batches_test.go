@@ -63,7 +63,7 @@ func TestTimersChangeInSmallTransactions(t *testing.T) {
 		"rehearsal":          func(r *rig) { r.m.UnparkTimers() },
 		"load":               func(r *rig) { r.loadAll(r.extract("crowd")) },
 		"extract": func(r *rig) {
-			_, _, err := r.m.Extract([]string{"crowd"})
+			_, err := r.m.Extract([]string{"crowd"}, new(PageList))
 			must(err)
 		},
 		"end of a migration": func(r *rig) {

@@ -151,12 +151,14 @@ func TestOnlySetsGetARebate(t *testing.T) {
 		section, key string
 		isSet        bool
 	}{{DuplicatesSection, testSetKey, true}, {StagedSection, testSetKey, true}, {StagedSection, "shop", false}, {ObjectsSection, testSetKey, false}} {
-		var pager Pager
+		var page []byte
+		pager := Pager{Emit: func(b []byte) error { page = b; return nil }}
 		pager.Add(lua.LString(c.key), from)
+		pager.Finish()
 		u := setRun{T: t, s: NewStore()}
 		u.s.CountRebates(true)
 		u.s.Begin()
-		succeed(t, u.s.Section(c.section).MergePage(pager.Finish()[0]))
+		succeed(t, u.s.Section(c.section).MergePage(page))
 		succeed(t, u.s.Commit())
 		again, err := Restore(strings.NewReader(u.dump(u.s.Publish())))
 		succeed(t, err)

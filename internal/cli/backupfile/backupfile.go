@@ -51,9 +51,6 @@ func storeError(ctx context.Context, err error) error {
 	return clierr.Usagef("%v", err)
 }
 
-// ScratchDirs returns the directories to try for staging an S3 upload or download.
-func ScratchDirs() []string { return []string{os.TempDir(), os.Getenv("SYNCSH_DATA")} }
-
 // createScratch creates a temporary file in the first of dirs that is writable. In the
 // container image, only the data directory is writable.
 func createScratch(dirs ...string) (*os.File, error) {

@@ -6,6 +6,8 @@ import (
 	"runtime"
 	"syscall"
 	"testing"
+
+	"github.com/syncsh/syncsh/internal/server/offline"
 )
 
 func init() {
@@ -21,6 +23,6 @@ func init() {
 func TestTrialRunsOutOfMemory(t *testing.T) {
 	t.Setenv(faultVariable, "exhaust")
 	inScene(t, func(s *scene) {
-		s.passes(migrating(""), "only the first step", "not all steps were tried: "+errMemory.Error())
+		s.passes(migrating(""), "only the first step", "not all steps were tried: "+offline.ErrMemory.Error())
 	})
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/diag"
 	"github.com/syncsh/syncsh/internal/server/backup"
+	"github.com/syncsh/syncsh/internal/server/offline"
 	"github.com/syncsh/syncsh/internal/server/restore"
 	"github.com/syncsh/syncsh/luafsm"
 )
@@ -48,7 +49,7 @@ func Verify(ctx context.Context, source string, bar *tty.Bar) (v *Report, err er
 	if v != nil || err != nil {
 		return v, err
 	}
-	found, err := backupfile.Find(ctx, source, backupfile.ScratchDirs(), bar)
+	found, err := backupfile.Find(ctx, source, offline.Dirs(), bar)
 	if err != nil {
 		return nil, err
 	}

@@ -8,16 +8,14 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/internal/cli/tty"
+	"github.com/syncsh/syncsh/internal/server/offline"
 	"github.com/syncsh/syncsh/persist"
 )
 
 const (
-	// reserveBytes is the memory that the command leaves free, for a node beside it and for what it
-	// allocates itself between two checks.
-	reserveBytes = 96 << 20
-	checkEvery   = 20 * time.Millisecond
+	checkEvery = 20 * time.Millisecond
 
-	// The repair may use the reserve, since it is brief and its size is known. Until then,
+	// The repair may use offline.Reserve, since it is brief and its size is known. Until then,
 	// unknownRepairBytes must remain for what a comparison allocates between two checks.
 	unknownRepairBytes = 16 << 20
 	// sendCopies is the number of copies that the client makes of a repair.
@@ -36,26 +34,21 @@ type memoryGuard struct {
 	err     error     // once set, it stays
 }
 
-// require returns an error unless there is room for the given bytes. It collects the garbage before it
-// refuses, since that may include a whole plan and its trial.
-func (g *memoryGuard) require(bytes int64) error {
+// check returns an error if the reserve is in use. It collects the garbage before it refuses, since that may
+// include a whole plan and its trial. It is cheap enough to call for every entry.
+func (g *memoryGuard) check() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.err = cmp.Or(g.err, g.interrupted())
-	if g.err != nil || (bytes == 0 && time.Since(g.checked) < checkEvery) {
+	if g.err != nil || time.Since(g.checked) < checkEvery {
 		return g.err
 	}
-	free := measure(g.free, bytes+reserveBytes)
-	g.checked = time.Now()
-	if free < bytes+reserveBytes {
-		g.err = fmt.Errorf("the replay keeps the state with and without the mistake, and needs at least %s of free memory, but there are %s; run it beside a node with more",
-			tty.Size(uint64(bytes+reserveBytes)), tty.Size(uint64(max(free, 0))))
+	if measure(g.free, offline.Reserve()) < offline.Reserve() {
+		g.err = offline.Shortage()
 	}
+	g.checked = time.Now()
 	return g.err
 }
-
-// check returns an error if the reserve is in use. It is cheap enough to call for every entry.
-func (g *memoryGuard) check() error { return g.require(0) }
 
 // afford returns an error unless there is room for the given bytes of a repair. It collects the garbage
 // before it refuses. With 0, it is cheap enough to call for every path.
@@ -92,8 +85,7 @@ func (g *memoryGuard) refusal() error {
 	return g.err
 }
 
-// guardedFS fails reads once memory is short. That also stops the loading of a snapshot, which may be
-// much larger than the present state.
+// guardedFS fails reads once memory is short. That also stops the loading of a snapshot.
 type guardedFS struct {
 	persist.FS
 	guard *memoryGuard

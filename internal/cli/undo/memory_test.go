@@ -4,6 +4,7 @@ import (
 	"runtime"
 	"testing"
 
+	"github.com/syncsh/syncsh/internal/server/offline"
 	"github.com/syncsh/syncsh/internal/test/effort"
 )
 
@@ -37,7 +38,7 @@ func TestLargeRepairs(t *testing.T) {
 		{"one is refused unless three copies fit, and may use the reserve", func(s *scene) {
 			s.storeMegabytes(6)
 			o := s.options(s.exec(`bank.large = nil`))
-			o.FreeMemory = func() int64 { return reserveBytes + 1e6 }
+			o.FreeMemory = func() int64 { return offline.Reserve() + 1e6 }
 			o.SpareMemory = func() int64 { return 17 << 20 }
 			s.expectRefusal(o, "the repair needs at least 18")
 			o.SpareMemory = func() int64 { return 19 << 20 }
@@ -54,7 +55,7 @@ func TestGuardCollectsBeforeItRefuses(t *testing.T) {
 		runtime.ReadMemStats(&stats)
 		return stats.NumForcedGC
 	}
-	for name, ask := range map[string]func(*memoryGuard, int64) error{"replay": (*memoryGuard).require, "repair": (*memoryGuard).afford} {
+	for name, ask := range map[string]func(*memoryGuard, int64) error{"replay": func(g *memoryGuard, _ int64) error { return g.check() }, "repair": (*memoryGuard).afford} {
 		before := collections()
 		room := func() int64 { return int64(collections()-before) << 30 }
 		g := memoryGuard{free: room, spare: room, interrupted: t.Context().Err}

@@ -20,6 +20,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/load"
 	"github.com/syncsh/syncsh/internal/server/history"
 	"github.com/syncsh/syncsh/internal/server/node"
+	"github.com/syncsh/syncsh/internal/server/offline"
 	"github.com/syncsh/syncsh/internal/test/cluster"
 	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/internal/test/fault"
@@ -350,27 +351,24 @@ func TestUnusableHistory(t *testing.T) {
 	})
 }
 
-// The command stops when memory is short: at once if the state can't fit twice, and otherwise when the
-// reserve is reached.
+// The command stops when it reaches the reserve of memory, however large the state is.
 func TestShortOfMemory(t *testing.T) {
 	runStories(t, []story{
-		{"from the start", func(s *scene) {
+		{"not because of the state's size", func(s *scene) {
 			s.exec(`bank.large = string.rep("x", 4e6)`)
 			o := s.options(s.call("bank:add", "ann", 500))
-			o.FreeMemory = func() int64 { return reserveBytes + 2e6 }
-			if report := s.expectRefusal(o, "free memory"); len(report.Mistakes) > 0 {
-				s.t.Error("the history was read")
-			}
+			o.FreeMemory = func() int64 { return offline.Reserve() + 2e6 }
+			s.mustUndo(o)
 		}},
 		{"later", func(s *scene) {
 			o := s.options(s.call("bank:add", "ann", 500))
 			free := int64(1 << 40)
 			o.FreeMemory = func() int64 { return free }
 			o.Out = afterPlan(func() {
-				free = reserveBytes - 1
+				free = offline.Reserve() - 1
 				time.Sleep(time.Second)
 			})
-			if _, err := s.undo(o); err == nil || !strings.Contains(err.Error(), "free memory") {
+			if _, err := s.undo(o); !errors.Is(err, offline.ErrMemory) {
 				s.t.Errorf("the undo returned %v", err)
 			}
 			s.expect("bank.cents.ann", "1500")

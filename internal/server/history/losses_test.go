@@ -36,7 +36,11 @@ object "archive"`, body)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return final.compare(replay{})
+	g, err := final.compare(replay{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return g
 }
 
 // addDefaults adds more values than any of the migrations below removes.

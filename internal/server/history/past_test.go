@@ -646,7 +646,8 @@ func TestRehearsalOfTickAfterLoad(t *testing.T) {
 
 	var backup bytes.Buffer
 	w.must(w.m.Publish().Dump(&backup))
-	plan, pages, err := luafsm.Extract(&backup, []string{"acc"}, luafsm.Options{})
+	var pages luafsm.PageList
+	plan, err := luafsm.Extract(&backup, []string{"acc"}, luafsm.Options{}, &pages)
 	w.must(err)
 	plan.Replace = true
 	plan.Margin = 0

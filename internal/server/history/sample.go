@@ -108,7 +108,7 @@ func (p *Past) eachSampled(ctx context.Context, calls []sampled, visit func(orig
 			return errEnough
 		}
 		m.Apply(e, &results)
-		return cmp.Or(m.Err(), ctx.Err())
+		return cmp.Or(m.Err(), interruption(ctx))
 	})
 	return ignore(err, errEnough)
 }
@@ -144,9 +144,12 @@ func (p *Past) runFirst(ctx context.Context, t *tally, call original, deploys ..
 			return nil, err
 		}
 		rejected = deployWhole(ctx, second, scripts, rules)
+		if err := unlessRejected(ctx, rejected); err != nil {
+			return nil, err
+		}
 	}
 	if rejected != nil {
-		return nil, ctx.Err()
+		return nil, nil
 	}
 	second.Observe(func(_ uint64, _ []byte, _ *luafsm.Outcome, now luafsm.Outcome) {
 		if !postponed(now) {

@@ -24,30 +24,30 @@ type witness struct {
 
 func newWitness(s *sheet) *witness {
 	w := &witness{sheet: s, byContent: map[uint64]*column{}, written: map[uint64][]*column{}, rowKeys: map[uint64]bool{}}
-	var confirmed []cells // the new flags on which the replay agrees
+	var confirmed []*cells // the new flags on which the replay agrees
 	for _, c := range s.columns {
 		content := c.after.content()
 		if c.isKeys {
 			w.rowKeys[content] = true
 		}
-		if len(c.after.without(c.before)) == 0 {
+		if c.after.within(c.before) {
 			continue
 		}
 		w.written[content] = append(w.written[content], c)
-		if !c.isKeys && w.areFlags(c.after) && len(c.replayed.without(c.after)) == 0 {
+		if !c.isKeys && w.areFlags(c.after) && c.replayed.within(c.after) {
 			confirmed = append(confirmed, c.after)
 		}
 	}
 	for _, c := range s.columns {
 		content := c.before.content()
-		if len(c.before.without(c.after)) == 0 || w.written[content] != nil {
+		if c.before.within(c.after) || w.written[content] != nil {
 			continue
 		}
 		w.removed = append(w.removed, c)
 		if !c.isList {
 			w.byContent[content] = c
 		}
-		encodes := func(now cells) bool { return determines([]cells{now}, c.before, now) }
+		encodes := func(now *cells) bool { return determines([]*cells{now}, c.before, now) }
 		if !c.isKeys && w.areFlags(c.before) && !slices.ContainsFunc(confirmed, encodes) {
 			w.flags = append(w.flags, c)
 		}
@@ -56,12 +56,12 @@ func newWitness(s *sheet) *witness {
 }
 
 // contradiction returns the cells of c that the migration has lost, and the column that had their data.
-func (w *witness) contradiction(c *column) (lost cells, source *column) {
+func (w *witness) contradiction(c *column) (lost *cells, source *column) {
 	lost = c.replayed.without(c.after)
-	if len(lost) == 0 || w.keptElsewhere(c) {
+	if lost.len() == 0 || w.keptElsewhere(c) {
 		return nil, nil
 	}
-	dropped := !c.isKeys && len(c.before) > 0 && len(c.after) == 0
+	dropped := !c.isKeys && c.before.len() > 0 && c.after.len() == 0
 	if dropped && replacedInMigration(c) {
 		return nil, nil
 	}
@@ -73,7 +73,7 @@ func (w *witness) contradiction(c *column) (lost cells, source *column) {
 	if dropped { // an old repair may have written the field in the replay too
 		return nil, nil
 	}
-	if inPlace := lost.without(lost.without(c.before)); len(inPlace) > 0 && slices.Contains(w.removed, c) {
+	if inPlace := lost.without(lost.without(c.before)); inPlace.len() > 0 && slices.Contains(w.removed, c) {
 		return erased(c, inPlace), c
 	}
 	if c.isKeys || !c.replayed.varies() {
@@ -90,9 +90,9 @@ func (w *witness) contradiction(c *column) (lost cells, source *column) {
 			return lost, source
 		}
 	}
-	var flags []cells
+	var flags []*cells
 	for _, flag := range w.flags {
-		if flag.object == c.object && len(flag.before) <= max(len(c.after), len(c.replayed)) {
+		if flag.object == c.object && flag.before.len() <= max(c.after.len(), c.replayed.len()) {
 			flags = append(flags, flag.before)
 		}
 	}
@@ -106,7 +106,7 @@ func (w *witness) contradiction(c *column) (lost cells, source *column) {
 func (w *witness) keptElsewhere(c *column) bool {
 	content := c.replayed.content()
 	if c.isKeys {
-		return len(c.before)+len(c.after) == 0 && w.rowKeys[content]
+		return c.before.len()+c.after.len() == 0 && w.rowKeys[content]
 	}
 	return slices.ContainsFunc(w.written[content], func(other *column) bool { return other != c })
 }
@@ -115,30 +115,26 @@ func (w *witness) keptElsewhere(c *column) bool {
 // rows then have the old form, as when a method stores the records that old clients sent.
 func replacedInMigration(c *column) bool {
 	return slices.ContainsFunc(c.parent.children, func(sibling *column) bool {
-		return len(sibling.before)+len(sibling.replayed) == 0 && sibling.after.varies()
+		return sibling.before.len()+sibling.replayed.len() == 0 && sibling.after.varies()
 	})
 }
 
 // erased returns those of the cells that the migration left nil, or gave a default. It may convert
 // them, although the replay does not: the logged calls pass their arguments in the old unit.
-func erased(c *column, old cells) cells {
+func erased(c *column, old *cells) *cells {
 	uniform := !c.after.varies()
 	flattened := uniform && c.replayed.varies() && !c.isKeys
-	gone := cells{}
-	for r, v := range old {
-		now := c.after[r]
+	return old.filter(func(r row, _ lua.LValue) bool {
+		now := c.after.get(r)
 		blanked := uniform && (now == lua.LNumber(0) || now == lua.LString(""))
-		if now == nil || flattened || blanked {
-			gone[r] = v
-		}
-	}
-	return gone
+		return now == nil || flattened || blanked
+	})
 }
 
 // everyRow reports whether each of the cells is related to the old one of its row.
-func everyRow(now, old cells, related func(a, b lua.LValue) bool) bool {
-	for r, v := range now {
-		if old[r] == nil || !related(v, old[r]) {
+func everyRow(now, old *cells, related func(a, b lua.LValue) bool) bool {
+	for r, v := range now.all() {
+		if was := old.get(r); was == nil || !related(v, was) {
 			return false
 		}
 	}
@@ -167,10 +163,10 @@ func digits(n lua.LNumber) string {
 
 // areFlags reports whether the values are booleans, constants of the scripts or one-digit codes. A few
 // digits could be counts that match another column by chance.
-func (s *sheet) areFlags(c cells) bool {
+func (s *sheet) areFlags(c *cells) bool {
 	const codedRowsMin = 20
-	for _, v := range c {
-		isCode := v.Type() == lua.LTNumber && len(c) >= codedRowsMin && len(v.String()) == 1
+	for _, v := range c.all() {
+		isCode := v.Type() == lua.LTNumber && c.len() >= codedRowsMin && len(v.String()) == 1
 		if v.Type() != lua.LTBool && !s.words[v] && !isCode {
 			return false
 		}
@@ -179,19 +175,22 @@ func (s *sheet) areFlags(c cells) bool {
 }
 
 // determines reports whether the output varies among some rows, but never between two with the same inputs.
-func determines(inputs []cells, output, rows cells) bool {
+func determines(inputs []*cells, output, rows *cells) bool {
 	outputs := map[uint64]lua.LValue{} // by the hash of the inputs
-	distinct := map[lua.LValue]bool{}
-	for r := range rows {
+	varies := false
+	var previous lua.LValue
+	for r := range rows.all() {
 		var hash uint64
 		for _, input := range inputs {
-			hash = chain(hash, input[r])
+			hash = chain(hash, input.get(r))
 		}
-		if earlier, seen := outputs[hash]; seen && earlier != output[r] {
+		out := output.get(r)
+		if earlier, seen := outputs[hash]; seen && earlier != out {
 			return false
 		}
-		outputs[hash] = output[r]
-		distinct[output[r]] = true
+		varies = varies || (len(outputs) > 0 && out != previous)
+		outputs[hash] = out
+		previous = out
 	}
-	return len(distinct) > 1
+	return varies
 }

@@ -69,7 +69,10 @@ func TestTheReplayDecides(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
-		g := final.compare(replay{machine: machineWith(t, "book.lua", scripts[0].Source)})
+		g, err := final.compare(replay{machine: machineWith(t, "book.lua", scripts[0].Source)})
+		if err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
 		lost := ""
 		for _, l := range g.Losses {
 			lost += fmt.Sprint(l.Count, " ", l.Path)

@@ -41,7 +41,8 @@ func (g *generator) planLoad() (steps [][]byte) {
 	g.backups = append(g.backups, b)
 	id := uint64(len(g.backups))
 
-	plan, pages, err := luafsm.Extract(dumpOf(g.m), names, luafsm.Options{Memo: scriptCache})
+	var pages luafsm.PageList
+	plan, err := luafsm.Extract(dumpOf(g.m), names, luafsm.Options{Memo: scriptCache}, &pages)
 	check(err)
 	plan.Replace = true
 	plan.Margin = 12 // a run records a step for every index

@@ -29,7 +29,8 @@ func TestBackupLoads(t *testing.T) {
 			m.Apply(raft.Entry{Index: m.Index() + 1, Span: 1, Kind: raft.EntryBatch, Data: command.AppendBatch(nil, command.BatchHead{}, cmd)}, &results)
 			must(command.ParseResult(results.At(0)))
 		}
-		plan, pages, err := luafsm.Extract(open(), []string{"visits", "kv", "list", "lock", "lease", "queue"}, luafsm.Options{})
+		var pages luafsm.PageList
+		plan, err := luafsm.Extract(open(), []string{"visits", "kv", "list", "lock", "lease", "queue"}, luafsm.Options{}, &pages)
 		if err != nil {
 			t.Fatal(err)
 		}

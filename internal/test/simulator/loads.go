@@ -39,7 +39,8 @@ func (w *world) guestBackup() (plan command.LoadPlan, page []byte) {
 	if err := m.Publish().Dump(&dump); err != nil {
 		w.fail(simulatorItself, "the guest's backup: %v", err)
 	}
-	plan, pages, err := luafsm.Extract(&dump, []string{"guest"}, luafsm.Options{})
+	var pages luafsm.PageList
+	plan, err := luafsm.Extract(&dump, []string{"guest"}, luafsm.Options{}, &pages)
 	if err != nil {
 		w.fail(snapshotWhole, "the guest's backup: %v", err)
 	}
