@@ -44,7 +44,7 @@ func withRows(t *testing.T, page, title string, rows []string) string {
 
 func settingRows() []string {
 	const row = "| `%s` | %d | %d | %d | %s |\n"
-	rows := []string{fmt.Sprintf(row, settingQuota, 0, 0, int64(quota.Max), "the quota for all objects and timers")}
+	rows := []string{fmt.Sprintf("| `%s` | 0 | 0 | up to %d times the default quota | the quota for all objects and timers |\n", settingQuota, quota.ColdRatio)}
 	for _, s := range settings {
 		rows = append(rows, fmt.Sprintf(row, s.name, s.def, s.min, s.max, s.meaning))
 	}

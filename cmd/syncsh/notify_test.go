@@ -70,17 +70,19 @@ func TestNodeWarnsAboutSettings(t *testing.T) {
 	p.AwaitLine(t, "commands without -c connect to the saved login's cluster, not to this node")
 }
 
-// A setting that the node's memory can't honor gets a warning from doctor.
-func TestSettingBeyondMemory(t *testing.T) {
+// A quota that the node can't hold is refused. The limit that the refusal names gets no warning from doctor.
+func TestQuotaBeyondTheNode(t *testing.T) {
 	t.Parallel()
 	p := startProcess(t)
 	addr := regexp.MustCompile(`127\.0\.0\.1:\d+`).FindString(p.AwaitLine(t, "msg=ready"))
-	for value, want := range map[string]bool{"99999999999999": true, "1000000": false} {
-		requireOutput(t, value, "settings", "state_bytes", value, "-c", addr)
-		out, _ := exec.Command("syncsh", "doctor", "-c", addr).CombinedOutput()
-		if strings.Contains(string(out), "the limits add up to more than the memory of n1") != want {
-			t.Errorf("with a quota of %s, doctor printed\n%s", value, out)
-		}
+	out, err := exec.Command("syncsh", "settings", "state_bytes", "99999999999999", "-c", addr).CombinedOutput()
+	limit := regexp.MustCompile(`the voters hold at most (\d+) bytes, because`).FindSubmatch(out)
+	if err == nil || limit == nil {
+		t.Fatalf("got %v and\n%s", err, out)
+	}
+	requireOutput(t, string(limit[1]), "settings", "state_bytes", string(limit[1]), "-c", addr)
+	if out, _ := exec.Command("syncsh", "doctor", "-c", addr).CombinedOutput(); strings.Contains(string(out), "the limits add up") || strings.Contains(string(out), "quota_lowered") {
+		t.Errorf("doctor printed\n%s", out)
 	}
 }
 

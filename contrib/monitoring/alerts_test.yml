@@ -196,7 +196,15 @@ tests:
     input_series:
       - {series: 'syncsh_alarms{job="shop",instance="n1",alarm="snapshot_failed"}', values: '1x20'}
       - {series: 'syncsh_alarms{job="shop",instance="n2",alarm="log_missing"}', values: '1x20'}
+      - {series: 'syncsh_alarms{job="shop",instance="n3",alarm="quota_lowered"}', values: '1x20'}
     alert_rule_test:
+      - alertname: SyncshQuotaLowered
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: shop, instance: n3, alarm: quota_lowered}
+            exp_annotations:
+              summary: n3 has a lower quota than state_bytes
+              description: "The voters hold less than was set, so writes may be refused early. syncsh doctor shows the cause. See docs/SCALING.md, quota."
       - alertname: SyncshAlarm
         eval_time: 2m
         exp_alerts:

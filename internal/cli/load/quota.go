@@ -76,7 +76,7 @@ func explainGrowth(err error, omitted int64) error {
 func adviseQuota(bytes int64) string {
 	const megabyte = 1_000_000
 	quota := ((bytes+bytes/16)/megabyte + 1) * megabyte
-	return fmt.Sprintf("raise the quota with 'syncsh settings state_bytes %d', if the nodes have the memory", quota)
+	return fmt.Sprintf("raise the quota with 'syncsh settings state_bytes %d'", quota)
 }
 
 // checkGrowth returns an error if the objects won't fit once migrate has grown them to the given size.

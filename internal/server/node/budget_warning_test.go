@@ -1,7 +1,6 @@
 package node_test
 
 import (
-	"errors"
 	"log/slog"
 	"strings"
 	"sync/atomic"
@@ -51,48 +50,19 @@ func TestOnlyLastingLimitsCauseAWarning(t *testing.T) {
 
 		admin := c.Dial(client.Config{})
 		for _, step := range []struct {
-			quota    float64
+			setting  string
+			value    float64
 			warnings int64
-		}{{2 << 30, 1}, {0, 0}} {
-			if err := admin.SetSetting(t.Context(), "state_bytes", step.quota); err != nil {
+		}{{"call_bytes", 256 << 20, 1}, {"call_bytes", 64 << 20, 0}, {"state_bytes", 512 << 20, 0}} {
+			if err := admin.SetSetting(t.Context(), step.setting, step.value); err != nil {
 				t.Fatal(err)
 			}
-			expect("setting the quota", step.warnings)
+			expect("setting "+step.setting, step.warnings)
 			c.Restart(0)
 			expect("replaying that setting", step.warnings)
 		}
 
 		cluster.StartNode(t, node.Config{Name: "small", Addr: memnet.Addrs(t, 1)[0], Join: c.Addrs, Observer: true, Memory: 256 << 20, Logger: logger})
 		expect("the start of an observer with less memory", 1)
-	})
-}
-
-// A call_bytes above the advised maximum can kill a node even if the sum of its limits fits.
-func TestHighCallBytesCausesAWarning(t *testing.T) {
-	effort.Long(t)
-	memnet.Test(t, func(t *testing.T) {
-		const memory = 240 << 20
-		c := cluster.Start(t, 1, func(_ int, cfg *node.Config) {
-			cfg.Data = t.TempDir()
-			cfg.Memory = memory
-		})
-		admin := c.Dial(client.Config{})
-		for callBytes, want := range map[float64]bool{memory / 16: false, memory/16 + 1: true} {
-			err := errors.Join(
-				admin.SetSetting(t.Context(), "state_bytes", memory/2), // raises the default of call_bytes, which is always allowed
-				admin.SetSetting(t.Context(), "call_bytes", callBytes),
-				admin.SetSetting(t.Context(), "state_bytes", 0))
-			if err != nil {
-				t.Fatal(err)
-			}
-			time.Sleep(6 * time.Second)
-			status, err := admin.NodeStatus(t.Context())
-			if err != nil {
-				t.Fatal(err)
-			}
-			if status.Overcommitted != want {
-				t.Errorf("with %.0f bytes, the node is overcommitted: %t", callBytes, status.Overcommitted)
-			}
-		}
 	})
 }

@@ -94,6 +94,7 @@ type Config struct {
 	// Memory is for updates, initial values and live queries. QueryMemory is for what a live
 	// query allocates while it runs.
 	Memory, QueryMemory Memory
+	HasSpare            func() bool // see luafsm.Querier
 	// Print receives the output of print in live queries.
 	Print func(object, text string)
 	Muted func() bool // see luafsm.Options.Muted

@@ -47,7 +47,7 @@ function B.query:count() return #self.rows end`,
 	c.awaitHealthy(1)
 	c.await("the default quota", func() bool { return c.status().State.Quota == quota })
 	run("big", "deploy", script)
-	run("raise the setting state_bytes", "eval", "for i = 1, 1000 do big:add() end")
+	run("state_bytes can't give more than", "eval", "for i = 1, 1000 do big:add() end")
 	c.await("the alarm", func() bool { return len(c.status().Nodes[0].Alarms) > 0 })
 	run("ALARM state_quota", "status")
 	c.await("the size of the object", func() bool { return c.status().State.Objects[0].Bytes == wantStateBytes })
