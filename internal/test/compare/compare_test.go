@@ -245,10 +245,10 @@ func TestHeadlinesNameTheLosses(t *testing.T) {
 			datasets[0]:               {syncsh1: {atRest: 200, updateCPU: 10}, packedSyncsh: {atRest: 150, updateCPU: 13}, redis1: {atRest: 100}},
 			datasets[len(datasets)-1]: {syncsh1: {atRest: 410, updateCPU: 10}, packedSyncsh: {atRest: 170, updateCPU: 18}, redis1: {atRest: 100}},
 		},
-		objects:  []objectCost{{ours: 10, theirs: 10}, {ours: 30, theirs: 10}, {ours: 90, theirs: 10}},
-		capacity: pair{200_000, 900_000},
+		objects:         []objectCost{{ours: 10, theirs: 10}, {ours: 30, theirs: 10}, {ours: 90, theirs: 10}},
+		indexedCapacity: capacity{inMemory: pair{200_000, 900_000}, usingDisk: pair{1_800_000, 900_000}},
 	}
-	for _, want := range []string{"3.0 times the CPU", "1.5 to 4.1 times as much memory as in Redis", "Tarantool holds 4.5 times as many"} {
+	for _, want := range []string{"3.0 times the CPU", "1.5 to 4.1 times as much memory as in Redis", "Tarantool holds 4.5 times as many", "syncsh holds 2.0 times as many"} {
 		if !strings.Contains(r.headlines(), want) {
 			t.Errorf("no %q in\n%s", want, r.headlines())
 		}

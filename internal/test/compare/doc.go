@@ -17,7 +17,7 @@
 //	make overload ROWS='^10$' SYSTEMS=Python
 //
 // A row of the main table is named like "counter/1". The other tables are deployed, connections, orders,
-// indexes, records, tails, objects and lua.
+// indexes, capacity, records, tails, objects and lua.
 //
 // Some rows run only if ROWS selects them: "half reads", the counter with 16 and 1,024 in flight, reads with
 // 16, "local read", the memory for pairs of strings, and transfers while a second client watches an unused
@@ -71,7 +71,9 @@
 // is the difference between two restarts from a snapshot.
 //
 // For their capacity, new servers are filled until they refuse. syncsh runs under ulimit -d with its default
-// quota, and Tarantool's arena gets three quarters of the memory.
+// quota, and Tarantool's arena gets three quarters of the memory. syncsh's quota is then raised to twice
+// its memory, and filled too. Each full server gets 100,000 reads and updates of 1,000 scattered rows, and as many
+// of all its rows. ulimit -d doesn't limit the page cache, so syncsh's times include no wait for the disk.
 //
 // # Records
 //

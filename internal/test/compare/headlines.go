@@ -85,7 +85,8 @@ func (r *report) writeLosses(b *strings.Builder) {
 		fmt.Fprintf(b, "Records take %s to %s times as much memory as in Redis, depending on their shape and on how full the node is.\n",
 			number(slices.Min(ratios)), number(slices.Max(ratios)))
 	}
-	if r.capacity != (pair{}) {
-		fmt.Fprintf(b, "In %d MiB, Tarantool holds %s times as many indexed rows as syncsh.\n", capacityMiB, number(ratio(r.capacity[1], r.capacity[0])))
+	if c := r.indexedCapacity; c != (capacity{}) {
+		fmt.Fprintf(b, "In %d MiB, Tarantool holds %s times as many indexed rows as syncsh at its default quota. Using the disk, syncsh holds %s times as many as Tarantool.\n",
+			capacityMiB, number(ratio(c.inMemory[1], c.inMemory[0])), number(ratio(c.usingDisk[0], c.usingDisk[1])))
 	}
 }

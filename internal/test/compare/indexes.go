@@ -3,12 +3,9 @@
 package main
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os/exec"
-	"regexp"
 	"slices"
 	"strings"
 )
@@ -16,8 +13,6 @@ import (
 const (
 	entriesPerPlayer = 4
 	playersPerFill   = 200
-	// capacityMiB is the memory of the servers that are filled until they refuse.
-	capacityMiB = 256
 )
 
 // A pair has a figure of syncsh, and that of Tarantool.
@@ -57,16 +52,6 @@ func (r *report) addIndexFigure(title string, p pair) {
 
 // measureIndexes measures what declared indexes cost on one syncsh node, and secondary ones in Tarantool.
 func (t *testbed) measureIndexes(r *report) error {
-	if err := t.measureIndexCosts(r); err != nil {
-		return err
-	}
-	if err := t.measureCapacity(r, "without indexes", false); err != nil {
-		return err
-	}
-	return t.measureCapacity(r, "with indexes", true)
-}
-
-func (t *testbed) measureIndexCosts(r *report) error {
 	p, err := t.startPlayers("players", 0)
 	if err != nil {
 		return err
@@ -74,7 +59,7 @@ func (t *testbed) measureIndexCosts(r *report) error {
 	defer p.stop()
 	r.versions = append(r.versions, p.ours.version, p.theirs.version)
 	for _, s := range p.both() {
-		if err := fillPlayers(s, t.players()); err != nil {
+		if err := fillPlayers(s, 1, t.players()); err != nil {
 			return err
 		}
 	}
@@ -101,8 +86,8 @@ func (t *testbed) measureIndexCosts(r *report) error {
 	return nil
 }
 
-func fillPlayers(s *luaServer, rows int) error {
-	for first := 1; first <= rows; first += playersPerFill {
+func fillPlayers(s *luaServer, from, to int) error {
+	for first := from; first <= to; first += playersPerFill {
 		if _, err := s.one(playerCall("fill", first, first+playersPerFill-1)); err != nil {
 			return fmt.Errorf("%s: %w", s.version, err)
 		}
@@ -182,54 +167,6 @@ func (p playerServers) measureCPU(r *report, title string, scale float64, work f
 	}
 	r.addIndexFigure(title, pair{scale * cpu[0], scale * cpu[1]})
 	return nil
-}
-
-var lacksMemory = regexp.MustCompile(`state quota exceeded|Failed to allocate`)
-
-// measureCapacity fills small servers until they refuse. The full syncsh node must survive a restart.
-func (t *testbed) measureCapacity(r *report, title string, indexed bool) error {
-	const rowsMax = 10_000_000 // each has another email
-	p, err := t.startPlayers("capacity-"+strings.ReplaceAll(title, " ", "-"), capacityMiB)
-	if err != nil {
-		return err
-	}
-	defer p.stop()
-	if indexed {
-		if err := p.build(); err != nil {
-			return err
-		}
-	}
-	if err := t.await("the default quota", p.hasQuota); err != nil {
-		return err
-	}
-	var rows pair
-	for i, s := range p.both() {
-		if err := fillPlayers(s, rowsMax); err == nil || !lacksMemory.MatchString(err.Error()) {
-			return fmt.Errorf("filling %s: got %v, want a lack of memory", s.version, err)
-		}
-		if rows[i], err = s.one(playerQuery("size")); err != nil {
-			return err
-		}
-	}
-	if err := t.restartAndRun([]*luaServer{p.ours}, nil); err != nil {
-		return err
-	}
-	if kept, err := p.ours.one(playerQuery("size")); err != nil || kept != rows[0] {
-		return fmt.Errorf("after a restart: got %v rows and the error %v, want %v rows", kept, err, rows[0])
-	}
-	r.addIndexFigure(fmt.Sprintf("rows in %d MiB, %s", capacityMiB, title), rows)
-	if indexed {
-		r.capacity = rows
-	}
-	return nil
-}
-
-func (p playerServers) hasQuota(ctx context.Context) error {
-	status, err := p.node().Status(ctx)
-	if err == nil && status.State.Quota == 0 {
-		return errors.New("the leader has yet to derive it")
-	}
-	return err
 }
 
 func (r *report) writeIndexes(b *strings.Builder) {

@@ -85,9 +85,8 @@ func (t *testbed) startShop() (*luaServer, error) {
 	if err != nil {
 		return nil, err
 	}
-	_, deployErr := t.output(t.syncsh, "deploy", t.shop, t.path("shop/clerk.lua"), "-c", addr)
-	_, quotaErr := t.output(t.syncsh, "settings", "state_bytes", "1000000000000", "-c", addr)
-	return s, errors.Join(deployErr, quotaErr)
+	_, err = t.output(t.syncsh, "deploy", t.shop, t.path("shop/clerk.lua"), "-c", addr)
+	return s, err
 }
 
 // startLuaNode starts a durable syncsh node.

@@ -98,7 +98,7 @@ func (t *testbed) startRecords(d *dataset, purpose string) ([]*recordsServer, er
 		return nil, err
 	}
 	redis := &recordsServer{recordStore: &redisRecords{d, conn, addr}, system: redis1, records: d.size(t.accounts), process: t.newest()}
-	syncsh, err := t.startRecordsNode(d, syncsh1, purpose, 1e12)
+	syncsh, err := t.startRecordsNode(d, syncsh1, purpose, 0)
 	return []*recordsServer{syncsh, redis}, err
 }
 

@@ -44,12 +44,14 @@ type report struct {
 	skipped  []string
 	orders   []ordersResult // of syncsh and Tarantool
 	indexes  [][]string     // lines of their table
-	capacity pair           // indexed rows in capacityMiB
 	records  map[*dataset]map[system]recordsResult
 	tails    map[system]tails
 	objects  []objectCost
 	samples  map[cell][]sample      // one sample per round
 	lua      map[string][]luaSample // by method, one per round
+
+	capacities      [][]string // lines of their table
+	indexedCapacity capacity
 }
 
 // skip reports whether err means that a system is not installed, and records that in the
@@ -111,6 +113,7 @@ func (r *report) markdown() string {
 	r.writeObservers(&b)
 	r.writeOrders(&b)
 	r.writeIndexes(&b)
+	r.writeCapacities(&b)
 	r.writeRecords(&b)
 	r.writeTails(&b)
 	r.writeObjects(&b)

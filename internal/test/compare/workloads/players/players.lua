@@ -54,6 +54,12 @@ function Players.replicated:visit(id)
   row.visits = row.visits + 1
 end
 
+---@param id integer
+---@return integer
+function Players.query:visits(id)
+  return self.rows[id].visits
+end
+
 ---@return integer
 function Players.query:size()
   return table.size(self.rows)

@@ -40,6 +40,7 @@ function insert(id, email, team, score, tag, other_tag) rows:insert{id, email, t
 function delete(id) rows:delete(id) end
 function score(id, to) rows:update(id, {{"=", SCORE, to}}) end
 function visit(id) rows:update(id, {{"+", VISITS, 1}}) end
+function visits(id) return rows:get(id)[VISITS] end
 function size() return rows:len() end
 function get(email) return rows.index.by_email:get(email)[SCORE] end
 function page(team, from) return shown(rows.index.by_team:select({team, from}, {iterator = "GE", limit = 20}), team) end
