@@ -8,14 +8,14 @@
 release-check: ## all of this group
 	@$(STEPS) 'thorough, sim, model, mutants, storage, chaos, outages, random-outages, helpers-long, memory-long, large, upgrade UPGRADE_FROM=all, distcheck-all'
 
-memory-long: ## make memory with a tenfold overload in its slow phases too, and a sample of large calls: SAMPLE=100 SEED=1 ROWS=regexp
+memory-long: ## make memory with a tenfold overload in its slow phases too, all its spilled phases, and a sample of large calls: SAMPLE=100 SEED=1 ROWS=regexp
 	@$(call positive,SAMPLE SEED)
 	@$(MAKE) --no-print-directory memory TEST_TIER=release
 	$(SWEEP) "$${ROWS:-.}" -sweep.sample $${SAMPLE:-100} -sweep.seed $${SEED:-1}
 
 large: PATIENCE := 15m
-large: ## restart, replace, back up and undo on three busy nodes with ten million records; needs 20 GiB of memory and of disk
-	$(TEST) -count=1 -v -timeout 90m -run '^TestLarge$$' ./internal/test/e2e -large 10000000
+large: ## restart, replace, back up and undo on three busy nodes with ten million records, and run a state of twice their memory; needs 20 GiB of memory and of disk; ONLY=Spilled picks the latter
+	$(TEST) -count=1 -v -timeout 90m -parallel 1 -run '^TestLarge$(ONLY)' ./internal/test/e2e -large 10000000 -large.spilled 256
 
 distcheck-all: ## make distcheck, go install, pip's build from a source archive, and vet for macOS
 	GOOS=darwin GOARCH=arm64 $(GO) vet ./...

@@ -39,14 +39,15 @@ function F:init() self.data, self.puts = {}, 0 end
 function F.replicated:put(key, value) self.data[key] = value self.puts = self.puts + 1 end
 function F.query:count() return self.puts end`
 
-// A largeRun is the cluster of TestLarge, and what its clients have done.
+// A largeRun is the cluster of TestLarge or TestLargeSpilled, and what its clients have done.
 type largeRun struct {
 	*cluster
-	admin   *client.Client
-	records int
-	files   int
-	backups string // the nodes' backup destination
-	term    uint64 // after the last election that the test has caused
+	admin     *client.Client
+	records   int
+	files     int
+	fileBytes int
+	backups   string // the nodes' backup destination
+	term      uint64 // after the last election that the test has caused
 
 	credits, puts atomic.Int64 // calls made
 
@@ -61,7 +62,9 @@ func TestLarge(t *testing.T) {
 	if *largeRecords == 0 {
 		t.Skip("a long run: give -large")
 	}
-	r := startLargeRun(t, *largeRecords)
+	r := startLargeRun(t, largeMemoryMiB**largeRecords/largeFullSize)
+	r.records = *largeRecords
+	r.files, r.fileBytes = largeFiles*r.records/largeFullSize, largeFileBytes
 	leader := r.leader()
 	r.step("insert the records", leader, r.insert)
 	for range r.files {
@@ -69,13 +72,13 @@ func TestLarge(t *testing.T) {
 	}
 	r.snapshot(r.nodes...) // so that no other is in progress during the measured one
 	noError(t, r.credit(r.admin))
-	snapshotCPU := r.step("snapshot", leader, func() { r.snapshot(leader) })
+	snapshotCPU := r.step("snapshot", leader, func() { r.snapshot(leader) }).cpu
 	s := r.awaitHealthy(3)
 	fmt.Printf("the state has %d MiB of a quota of %d, and a snapshot %d\n", s.State.Bytes>>20, s.State.Quota>>20, s.Nodes[0].SnapshotBytes>>20)
 
 	stopWriting := r.writeSteadily()
 	defer stopWriting()
-	cycleCPU := r.step("write until the next snapshot", leader, func() { r.awaitSnapshots(leader, snapshotsWritten(leader)+1) })
+	cycleCPU := r.step("write until the next snapshot", leader, func() { r.awaitSnapshots(leader, snapshotsWritten(leader)+1) }).cpu
 	fmt.Printf("snapshots take %.0f %% of the leader's CPU\n", 100*snapshotCPU.Seconds()/cycleCPU.Seconds())
 	for _, p := range r.nodes {
 		r.step("restart "+p.Name, p, func() { r.restart(p) })
@@ -95,18 +98,18 @@ func TestLarge(t *testing.T) {
 	r.restore(leader, between, first, second)
 }
 
-func startLargeRun(t *testing.T, records int) *largeRun {
+func startLargeRun(t *testing.T, memoryMiB int) *largeRun {
 	c := newCluster(t, 3)
 	c.key = filepath.Join(c.dir, "cluster.key")
 	c.syncsh("keygen", c.key)
-	limited := limitedBinary(t, largeMemoryMiB*records/largeFullSize)
+	limited := limitedBinary(t, memoryMiB)
 	backups := filepath.Join(c.dir, "backups")
 	for _, p := range c.nodes {
 		p.Binary = limited
 		p.Args = append(p.Args, "--key-file", c.key, "--history", "7d", "--backup-to", backups)
 	}
 	c.startAll()
-	r := &largeRun{cluster: c, records: records, files: largeFiles * records / largeFullSize, backups: backups}
+	r := &largeRun{cluster: c, backups: backups}
 	r.term = c.awaitHealthy(3).Term
 	r.admin = c.dial(t.Context())
 	t.Cleanup(func() { r.admin.Close() })
@@ -117,8 +120,11 @@ func startLargeRun(t *testing.T, records int) *largeRun {
 
 func (r *largeRun) leader() *process { return r.node(r.awaitHealthy(3).Leader) }
 
-// step runs f, and prints its cost on a node. It returns that node's CPU time.
-func (r *largeRun) step(name string, p *process, f func()) time.Duration {
+// A stepCost is one node's CPU time during a step, and the slowest call.
+type stepCost struct{ cpu, longest time.Duration }
+
+// step runs f, and prints its cost on a node.
+func (r *largeRun) step(name string, p *process, f func()) stepCost {
 	began := time.Now()
 	before := p.cpuTime(r.t)
 	pid := p.Pid()
@@ -136,8 +142,9 @@ func (r *largeRun) step(name string, p *process, f func()) time.Duration {
 	defer r.mu.Unlock()
 	fmt.Printf("%-30s %6.1f s; on %s %6.1f s of CPU and a peak of %d MiB; slowest call %.2f s\n",
 		name, took.Seconds(), p.Name, cpu.Seconds(), p.peakMiB(r.t), r.longest.Seconds())
+	cost := stepCost{cpu, r.longest}
 	r.longest = 0
-	return cpu
+	return cost
 }
 
 func (r *largeRun) call(cl *client.Client, object, method string, args ...any) error {
@@ -164,7 +171,7 @@ func (r *largeRun) credit(cl *client.Client) error {
 
 // put overwrites the oldest file with bytes that don't compress.
 func (r *largeRun) put(cl *client.Client) error {
-	value := make([]byte, largeFileBytes)
+	value := make([]byte, r.fileBytes)
 	rand.Read(value)
 	return r.call(cl, "files", "put", r.puts.Add(1)%int64(r.files), string(value))
 }

@@ -236,7 +236,7 @@ var holderLoads = map[string]func(s *memoryStress, bytes int64){
 // TestMemory starts three nodes with 512 MiB each and fills their state quota. It then overloads
 // each part of their memory budget (each "holder") on its own, fragments their heaps, and finally
 // overloads all parts together, with long strings in the state and again with its costliest tables, unpacked and packed.
-// No node may die, and no acknowledged call may be lost.
+// Three other nodes then hold a spilled state: see spilledPhases. No node may die, and no acknowledged call may be lost.
 func TestMemory(t *testing.T) {
 	if *memoryPhases == "" {
 		t.Skip("takes minutes: make memory")
@@ -333,6 +333,18 @@ func TestMemory(t *testing.T) {
 			holderLoads["versions"](s, s.limits["versions"]*2)
 		}
 	})
+	var spilled *spilledStress
+	for _, p := range spilledPhases {
+		if p.long && *memoryPhases == "." && effort.Pick(true, true, false) {
+			continue
+		}
+		add(p.name, func() {
+			if spilled == nil {
+				spilled = newSpilledStress(t)
+			}
+			spilled.run(p)
+		})
+	}
 	if len(selected) == 0 {
 		t.Fatalf("PHASES=%s matches none of: %s", *memoryPhases, strings.Join(skipped, " "))
 	}

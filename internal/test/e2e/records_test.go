@@ -118,7 +118,6 @@ func TestRecords(t *testing.T) {
 
 	_, _, err := cl.Deploy(ctx, []client.Script{{Name: "accounts.lua", Source: accounts}})
 	must(nil, err)
-	must(nil, cl.SetSetting(ctx, "state_bytes", 1e12))
 	measure("insert", func() { callInBatches(all, "add") })
 	fmt.Printf("%9d  counted against the quota: %d MiB\n", n, c.status().State.Bytes>>20)
 	measure("read one field", func() { must(cl.Get(ctx, "accounts", "rows", "acct5", "owner")) })

@@ -50,9 +50,6 @@ func TestSchemaScan(t *testing.T) {
 	_, _, err := cl.Deploy(ctx, []client.Script{{Name: "accounts.lua", Source: accounts}})
 	must(err)
 	must(increment(t, cl)) // its number takes no more room later
-	if *scanRows > 0 {
-		must(cl.SetSetting(ctx, "state_bytes", 1e12))
-	}
 	rows := 0
 	for ; *scanRows == 0 || rows < *scanRows; rows += batch {
 		_, err := cl.Call(ctx, "accounts", "add", rows+1, rows+batch)
