@@ -243,8 +243,16 @@ func (s *sweep) prepareWay() {
 			noError(s.t, s.exec(fmt.Sprintf("local rows, n = data.rows, %d %s", sweepBatch, sweepOperations["delete"])))
 		}
 	case "load":
+		// The load's own bookkeeping needs room. Instances are pinned, so no higher quota makes that for them.
+		if s.hasInstances() {
+			for range 4 {
+				s.records -= sweepBatch
+				noError(s.t, s.try("drop", "--yes", fmt.Sprintf("t%d_*", s.records/sweepBatch)))
+			}
+		} else {
+			s.set("state_bytes", s.limits.Derived+1<<20)
+		}
 		s.syncsh("backup", s.backupFile())
-		s.set("state_bytes", s.limits.Derived+1<<20) // for the load's own bookkeeping
 		if s.hasInstances() {
 			for patterns := range slices.Chunk(firstInstances(s.records), command.ObjectsMax/sweepBatch) {
 				noError(s.t, s.try(append([]string{"drop", "--yes"}, patterns...)...))
