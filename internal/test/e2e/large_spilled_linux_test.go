@@ -54,11 +54,11 @@ func TestLargeSpilled(t *testing.T) {
 
 	stopEvicting := r.evictPageCache()
 	defer stopEvicting()
-	stopUpdating := r.callAtRate(r.creditAtRandom)
+	stopUpdating := r.creditAtRate()
 	defer stopUpdating()
 	r.step("update at random", leader, func() { time.Sleep(10 * time.Second) })
 	for range 2 {
-		if cost := r.step("snapshot on all nodes", leader, func() { r.snapshotAndDrain() }); cost.longest > spilledWaitMax {
+		if cost := r.step("snapshot on all nodes", leader, r.snapshotAndDrain); cost.longest > spilledWaitMax {
 			t.Errorf("a call has waited %v during a snapshot, want at most %v", cost.longest, spilledWaitMax)
 		}
 	}
@@ -95,21 +95,21 @@ func (r *largeRun) fillQuota() {
 	}
 }
 
-func (r *largeRun) creditAtRandom(cl *client.Client) error {
+func (r *largeRun) creditAtRandom() error {
 	r.credits.Add(1)
 	number := rand.IntN(r.records)
-	return r.call(cl, "accounts", "credit", number, number, r.records)
+	return r.call(r.admin, "accounts", "credit", number, number, r.records)
 }
 
-// callAtRate starts calls on schedule, whether or not earlier ones have ended, until the returned function is called.
-func (r *largeRun) callAtRate(call func(*client.Client) error) (stop func()) {
+// creditAtRate starts calls on schedule, whether or not earlier ones have ended, until the returned function is called.
+func (r *largeRun) creditAtRate() (stop func()) {
 	ctx, cancel := context.WithCancel(r.t.Context())
 	var calls sync.WaitGroup
 	calls.Go(func() {
 		for due := time.Now(); ctx.Err() == nil; due = due.Add(spilledCallPeriod) {
 			time.Sleep(time.Until(due))
 			calls.Go(func() {
-				if err := call(r.admin); err != nil && ctx.Err() == nil {
+				if err := r.creditAtRandom(); err != nil && ctx.Err() == nil {
 					r.t.Errorf("a call has failed at %v: %v", time.Now(), err)
 					cancel()
 				}
@@ -125,13 +125,26 @@ func (r *largeRun) callAtRate(call func(*client.Client) error) (stop func()) {
 // snapshotAndDrain has all nodes write a snapshot, and waits for the calls that queued meanwhile.
 func (r *largeRun) snapshotAndDrain() {
 	r.snapshot(r.nodes...)
-	noError(r.t, r.creditAtRandom(r.admin))
+	noError(r.t, r.creditAtRandom())
 }
 
 // measureRewriting prints how much the leader's snapshots write for each byte of calls, when the size of the log causes them.
 func (r *largeRun) measureRewriting(leader *process) {
-	const snapshots = 3
-	defer r.callAtRate(r.put)()
+	const snapshots, callers = 3, 8
+	ctx, stop := context.WithCancel(r.t.Context())
+	var puts sync.WaitGroup
+	defer puts.Wait()
+	defer stop()
+	for range callers {
+		puts.Go(func() {
+			for ctx.Err() == nil {
+				if err := r.put(r.admin); err != nil {
+					r.t.Errorf("a call has failed at %v: %v", time.Now(), err)
+					return
+				}
+			}
+		})
+	}
 	r.awaitSnapshots(leader, snapshotsWritten(leader)+1)
 	before := r.puts.Load()
 	r.awaitSnapshots(leader, snapshotsWritten(leader)+snapshots)

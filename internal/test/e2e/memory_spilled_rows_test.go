@@ -64,7 +64,7 @@ var spilledRecords = &spilledShape{
 		`table.remove(t, 1) error("intended")`,
 		`table.insert(t, 1, 1) error("intended")`,
 		`for i = 1, n do t[i] = nil end error("intended")`,
-		`for i = 1, n, 29 do t[i + 0.5] = 1 end error("intended")`,
+		`for i = 1, n, 29 do t["x" .. i] = 1 end error("intended")`,
 		`for i = 1, n, 23 do t[i].id = 0 t[i].id = i end`,
 	},
 }
