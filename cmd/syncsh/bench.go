@@ -31,10 +31,8 @@ func newBench() *cobra.Command {
 		Long: `Calls one method as fast as the cluster responds, and reports calls per second
 and latencies. Then verifies that the object's value increased by exactly the
 amount that the acknowledged calls added. Fails if it did not, or if the cluster
-no longer responds at the end. Warns of an address in --connect that does not lead
-to the cluster.`,
-		Example: `  syncsh bench --object counter --method inc --clients 64 --pipeline 16 --duration 10s
-  syncsh bench -c 127.0.0.1:7400,127.0.0.1:7401 --json`,
+no longer responds at the end.`,
+		Example: `  syncsh bench --object counter --method inc --clients 64 --pipeline 16 --duration 10s`,
 		Args:    cobra.NoArgs,
 		PreRunE: func(cmd *cobra.Command, _ []string) error { return fromEnv(cmd.Flags(), "timeout") },
 		RunE: func(cmd *cobra.Command, _ []string) error {

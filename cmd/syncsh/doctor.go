@@ -32,16 +32,14 @@ whether each member is reachable from here over TCP and UDP and through gossip,
 whether there is a leader, clock skew, the names and expiry of certificates, and
 mixed versions, architectures or durability modes. It lists the scripts that need
 a deploy to get this release's rules. It does not read the data or the backups
-('syncsh verify' does), and makes no HTTPS request. A node at --connect or --addr
-also says why others may be unable to reach it.
+('syncsh verify' does), and makes no HTTPS request.
 
-Prints one line per check, with the result (ok, warn, fail or skip), the finding
-and the fix. Exits with 1 if a check failed. Without --connect, an unreachable
-cluster is only a warning, and --addr is checked too. A login can't probe UDP, so
-a cluster with a key needs --key-file, or that check is skipped.`,
+The result of a check is ok, warn, fail or skip. Exits with 1 if a check failed.
+Without --connect, an unreachable cluster is only a warning, and --addr is checked
+too. A login can't probe UDP, so a cluster with a key needs --key-file, or that check
+is skipped.`,
 		Example: `  syncsh doctor --addr 127.0.0.1:7400 --data ./n1
-  syncsh doctor -c 127.0.0.1:7400,127.0.0.1:7401 --key-file key
-  syncsh doctor --json`,
+  syncsh doctor -c 127.0.0.1:7400,127.0.0.1:7401 --key-file key`,
 		Args: cobra.NoArgs,
 		PreRunE: func(cmd *cobra.Command, _ []string) error {
 			return fromEnv(cmd.Flags(), "timeout", "addr", "data")

@@ -22,7 +22,7 @@ func newExec() *cobra.Command {
 		Short: "Run Lua in the cluster as one atomic call; - reads standard input",
 		Long: `Runs a chunk of Lua as one replicated call: atomically, exactly once, and under
 the rules of a method. It can read and write any object, call any method, and
-return values. Use it to repair data without deploying a method.
+return values.
 
 The chunk receives further arguments as ..., parsed as by 'syncsh call'. Its
 budget is the setting deploy_instructions. It requires the deploy permission.

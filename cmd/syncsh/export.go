@@ -26,9 +26,8 @@ of the state, while the cluster keeps serving. It then prints that version's log
 index to standard error. To stream the events that follow the export, run
 'syncsh watch --topic T --from INDEX'.
 
-The command holds one page and one entry in memory. If its node fails, it resumes
-on another, provided that the entries already written are unchanged; otherwise it
-exits with 1.
+If its node fails, the command resumes on another, provided that the entries already
+written are unchanged; otherwise it exits with 1.
 
 JSON Lines has one line {"$key":...,"$value":...} per entry, from which 'syncsh
 import' reproduces the data exactly. CSV is for spreadsheets: it loses types, and

@@ -27,8 +27,7 @@ func newLogin() *cobra.Command {
 		Short: "Save a connection string for later commands",
 		Long: `Reads a connection string (as printed by 'syncsh user add') from standard input,
 tests it, and saves it in syncsh/logins under your configuration directory. Only
-you can read that file. Credentials that the cluster rejects are not saved, and an
-address that doesn't lead to the cluster gets a warning.
+you can read that file.
 
 Commands without --connect then use that cluster and user, even if a node runs
 on this host; reach that node with -c 127.0.0.1:7400. The most recent login is

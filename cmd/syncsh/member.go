@@ -133,9 +133,8 @@ func newTransfer() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "transfer [NAME|ID]",
 		Short: "Transfer leadership to another voter",
-		Long: `Starts a leadership transfer to the named voter, or to the most up-to-date one.
-'syncsh status' shows the current leader. A voter with a higher --priority takes
-the leadership back soon afterwards.`,
+		Long: `Starts a leadership transfer to the named voter, or to the most up-to-date one. A
+voter with a higher --priority takes the leadership back soon afterwards.`,
 		Example: "  syncsh transfer n2",
 		Args:    cobra.MaximumNArgs(1),
 	}

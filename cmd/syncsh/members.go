@@ -23,7 +23,7 @@ func newMembers() *cobra.Command {
 one, the command shows that node's last known membership and exits with 0.
 ALIVE comes from gossip, which takes a few seconds to notice a failure.
 Exits with 3 if no node responds.`,
-		Example: "  syncsh members\n  syncsh members --json",
+		Example: "  syncsh members",
 		Args:    cobra.NoArgs,
 	}
 	clientCommand(cmd, connectionOnly, func(ctx context.Context, c *client.Client, f *clientFlags, _ []string) error {

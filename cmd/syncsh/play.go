@@ -30,11 +30,9 @@ func newPlay() *cobra.Command {
 power off a node, partition the network, or edit and deploy an object. The nodes
 are simulated inside this process, and nothing is saved. See docs/PLAY.md.
 
-Opens the page in your browser and prints its URL, which contains a secret. The
-page is reachable only from this host, and code typed there has no access to the
-host. Press Ctrl-C to stop.`,
+The page opens in your browser. Its URL contains a secret, and works only on this
+host.`,
 		Example: `  syncsh play
-  syncsh play tanks.lua
   syncsh play lock queue`,
 		Args:              cobra.ArbitraryArgs,
 		ValidArgsFunction: completeScripts,

@@ -44,13 +44,10 @@ members are gone, even if they were acknowledged. Compare the candidates with
 the highest index. The command contacts no other member, so make sure that those
 that still run are stopped.
 
-The command shows its plan and asks for confirmation, unless --yes is given. The
-old files are kept in a subdirectory of DIR. If the command is interrupted, run it
-again to resume.
+The old files are kept in a subdirectory of DIR. If the command is interrupted, run
+it again to resume.
 
-A corrupt directory is refused, with one exception: if only a snapshot is corrupt
-and the log continues from an older one, the older snapshot is used, as it would
-be at node startup. The plan names the snapshot that is skipped.
+A corrupt directory is refused, unless an older snapshot can replace a corrupt one.
 
 Afterwards, start every other node with an empty directory. The new cluster
 rejects members of the old one.`,

@@ -29,13 +29,9 @@ and latency by node and by method; the rate and CPU time of timers' calls; the
 slowest calls of the last minute; and the most recent failures. Press q or Ctrl-C
 to quit.
 
-Latency is measured on the nodes, from the arrival of a request to its response.
-A call is counted on the node that its client is connected to.
-
 With --once or --json, or without a terminal, prints a single sample that covers
 one interval. docs/MONITORING.md explains each column.`,
 		Example: `  syncsh top
-  syncsh top -c 127.0.0.1:7401 --interval 5s
   syncsh top --json --interval 10s`,
 		Args: cobra.NoArgs,
 	}

@@ -61,7 +61,7 @@ func newVersion() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "version",
 		Short:   "Print version information",
-		Example: "  syncsh version\n  syncsh version --json",
+		Example: "  syncsh version",
 		Args:    cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
 			if json {

@@ -61,7 +61,7 @@ command never goes back to an earlier release.
 
 Timers that are already set keep their time. 'syncsh deploy --previous' undoes
 an update.`,
-		Example: "  syncsh zones update\n  syncsh zones update /opt/conda/share/zoneinfo",
+		Example: "  syncsh zones update",
 		Args:    cobra.MaximumNArgs(1),
 	}
 	clientCommand(cmd, actingFlag, func(ctx context.Context, c *client.Client, f *clientFlags, args []string) error {
