@@ -14,11 +14,10 @@ func newREPL() *cobra.Command {
 		Use:   "repl",
 		Short: "Open a REPL on a running cluster",
 		Long: `Opens a REPL on a running cluster. Piped input runs as a script: there is no
-prompt, each value is printed on its own line, and the first error ends the run.
-With --json, each expression or call prints one line of JSON.`,
+prompt, each value is printed on its own line, and the first error ends the run. With
+--json, each result is one line of JSON.`,
 		Example: `  syncsh repl -c 127.0.0.1:7400,127.0.0.1:7401
-  echo 'counter:inc()' | syncsh repl
-  echo 'kv.data' | syncsh repl --json`,
+  echo 'counter:inc()' | syncsh repl`,
 		Args: cobra.NoArgs,
 	}
 	f := addClientFlags(cmd, readFlags|actingFlag)
