@@ -1,67 +1,82 @@
 package e2e
 
 import (
-	"fmt"
+	"encoding/json"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"github.com/syncsh/syncsh/luafsm"
 )
 
 // An application of the last release is upgraded by following UPGRADING.md and the changelog's "When
-// you upgrade". Afterwards it gives the same answers, and doctor lists no script with old rules.
+// you upgrade". Each step is needed and works, and doctor then lists no script with old rules.
 func TestUpgradeApplicationOfRelease(t *testing.T) {
-	released := lastRelease(t)
-	c := newCluster(t, 3)
-	c.cli, c.key = released, filepath.Join(c.dir, "cluster.key")
-	c.env = []string{"SYNCSH_CONNECT=" + c.connect()}
-	c.syncsh("keygen", c.key)
-	for _, p := range c.nodes {
-		p.Binary = released
-		p.Args = append(p.Args, "--key-file", c.key)
-	}
-	c.startAll()
-	c.syncsh("status", "--wait", "60s", "--tolerates", "1")
+	app := startOldApplication(t)
+	c := app.c
 
-	app := newOldApplication(c)
-	c.syncsh("deploy", app.script, "ledger", "queue", "kv")
-	c.syncsh("eval", `shop:add_card(400000000000012, "ann")
-ledger:configure{key_ttl = 86400} ledger:open("ann") ledger:deposit("ann", 100, "first")
-queue:put("remind ann")`)
-	c.syncsh("import", "shop", "set_price", "--type", "*=string", app.prices)
-	app.checkAnswers(1)
-	for _, command := range app.oldCommands() {
-		c.syncsh(command.before...)
+	// While the last member has the old binary, the startup files of the others change nothing.
+	app.upgrade(c.nodes[:2]...)
+	app.checkAnswers()
+	if got := app.ledgerVersion(); got != app.oldLedger {
+		t.Fatalf("the ledger has version %d while the upgrade can be rolled back, want %d", got, app.oldLedger)
 	}
-	c.syncsh("backup", filepath.Join(t.TempDir(), "before.backup"))
+	app.upgrade(c.nodes[2])
+	app.awaitUpgrade()
+	app.checkAnswers()
 
-	for _, p := range c.nodes {
-		p.Stop(t)
-		p.Binary = binary
-		p.start(t)
-		c.syncsh("status", "--wait", "60s", "--tolerates", "1")
-	}
-	c.cli = ""
-	c.await("the new machine version", func() bool { return c.awaitHealthy(3).Machine == luafsm.MachineVersion })
-	app.checkAnswers(2)
-
-	c.syncsh("deploy", app.script, "ledger", "queue", "kv")
-	app.checkAnswers(3)
-	if report := app.doctor(); strings.Contains(report, ".lua") {
+	c.syncsh("deploy", app.script)
+	if report, _ := c.command("doctor").CombinedOutput(); strings.Contains(string(report), ".lua") {
 		t.Errorf("doctor lists a script:\n%s", report)
 	}
-	if got := c.syncsh("eval", "ledger:configure{}.key_ttl"); got != "86400" {
-		t.Errorf("the ledger's key_ttl is %s, want the 86400 that was configured", got)
-	}
+
+	app.followStepsForBackups()
+	app.followStepsForObjects()
 	for _, command := range app.oldCommands() {
 		app.refused(command.refusal, command.before...)
-		app.checkStep(command.feature, command.advice)
+		checkStep(t, command.feature, command.advice)
 		c.syncsh(command.after...)
 	}
-	app.checkAnswers(4)
+	app.checkAnswers()
+	app.checkInventory()
 	c.awaitEqual(3)
+}
+
+// The same application gets the new binary, and none of the changelog's steps. Nothing that it has
+// stored is lost, in the cluster or in its backups, and each command that no longer works says why.
+func TestUnpreparedUpgradeOfApplicationOfRelease(t *testing.T) {
+	app := startOldApplication(t)
+	c := app.c
+	app.upgrade(c.nodes...)
+	app.awaitUpgrade()
+	app.checkAnswers()
+	app.checkInventory()
+	if _, byUser := app.ownsCart(); !byUser {
+		t.Error("the visitor has lost her cart")
+	}
+
+	for _, command := range app.oldCommands() {
+		app.refused(command.refusal, command.before...)
+	}
+	c.syncsh("deploy", app.script, "ledger", "queue", "kv")
+	app.checkAnswers()
+	app.checkInventory()
+	c.syncsh("status", "--wait", "60s", "--tolerates", "1")
+	c.awaitEqual(3)
+
+	// Every node is lost. The backup of the old release and the newest state both restore.
+	c.syncsh("call", "counter", "inc")
+	app.awaitUpload()
+	for _, p := range c.nodes {
+		p.Stop(t)
+	}
+	for source, count := range map[string]string{app.oldBackup: "0", app.destination: "1"} {
+		restored := app.restore(source)
+		app.checkInventory()
+		if got := c.syncsh("call", "counter", "get"); got != count {
+			t.Errorf("the counter is %s after a restore of %s, want %s", got, source, count)
+		}
+		restored.Stop(t)
+	}
 }
 
 // An oldCommand is one that works with the last release, and needs a step of the changelog.
@@ -88,29 +103,87 @@ func (app *oldApplication) oldCommands() []oldCommand {
 			before: []string{"run", app.report, "--as", "csv"},
 			after:  []string{"run", "--", app.report, "--as", "csv"},
 		},
+		{
+			feature: "`load DEST` into the cluster", advice: "name a backup's file", refusal: "--at",
+			before: []string{"load", app.destination, "counter", "--replace", "--dry-run"},
+			after:  []string{"load", app.oldBackup, "counter", "--replace", "--dry-run"},
+		},
+		{
+			feature: "an imported column of amounts", advice: "`string` to keep them as text", refusal: "--type",
+			before: []string{"import", "shop", "set_price", app.prices},
+			after:  []string{"import", "shop", "set_price", app.prices, "--type", "price=string"},
+		},
+		{
+			feature: "SQL that tries both types", advice: "cast both sides as text", refusal: "cast",
+			before: []string{"sql", "select * from shop.stock where _value = '5' or _value = 5"},
+			after:  []string{"sql", "select * from shop.stock where cast(_value as text) = '5'"},
+		},
+		{
+			feature: "the ledger's `keys`", advice: "read `payments`", refusal: "keys",
+			before: []string{"sql", "select count(*) from ledger.keys"},
+			after:  []string{"sql", "select count(*) from ledger.payments"},
+		},
+		{
+			feature: "a name or id of the wrong type", advice: "convert it", refusal: "string",
+			before: []string{"exec", `return ledger:known(7)`},
+			after:  []string{"exec", `return ledger:known(tostring(7))`},
+		},
 	}
 }
 
-// An oldApplication is the files of an application that was written for the last release.
-type oldApplication struct {
-	c                      *cluster
-	script, prices, report string
+// followStepsForBackups follows the steps for the changes to a backup destination that refuse nothing.
+func (app *oldApplication) followStepsForBackups() {
+	c, t := app.c, app.c.t
+	c.syncsh("call", "counter", "inc")
+	app.awaitUpload()
+
+	checkStep(t, "the output of `verify DEST`", "The newest backup is `snapshots[0].file`")
+	var verified struct {
+		Path      string
+		Snapshots []struct{ File string }
+	}
+	noError(t, json.Unmarshal([]byte(c.syncsh("verify", "--json", app.destination)), &verified))
+	if !strings.HasPrefix(verified.Path, filepath.Join(app.destination, "log-")) || len(verified.Snapshots) == 0 || !strings.HasSuffix(verified.Snapshots[0].File, ".snap") {
+		t.Errorf("verify reports %+v, want the log's directory and the newest backup", verified)
+	}
+
+	checkStep(t, "a job that copies or lists a destination", "select `*.snap`")
+	copied := t.TempDir()
+	backups, err := filepath.Glob(filepath.Join(app.destination, "*.snap"))
+	noError(t, err)
+	for _, backup := range backups {
+		noError(t, os.Link(backup, filepath.Join(copied, filepath.Base(backup))))
+	}
+	c.syncsh("verify", copied)
+
+	checkStep(t, "`restore DEST`", "name a backup's file to get its own state")
+	for source, count := range map[string]string{app.oldBackup: "0", app.destination: "1"} {
+		dir := filepath.Join(t.TempDir(), "restored")
+		c.syncsh("restore", source, "--data", dir, "--name", "restored")
+		if got := c.syncsh("at", "now", "counter.value", "--data", dir); got != count {
+			t.Errorf("the counter is %s in a restore of %s, want %s", got, source, count)
+		}
+	}
 }
 
-func newOldApplication(c *cluster) *oldApplication {
-	dir := c.t.TempDir()
-	app := &oldApplication{c: c, script: filepath.Join(dir, "shop.lua"), prices: filepath.Join(dir, "prices.csv"), report: filepath.Join(dir, "report.lua")}
-	source, err := os.ReadFile("testdata/upgrade/shop.lua")
-	noError(c.t, err)
-	noError(c.t, os.WriteFile(app.script, source, 0o600))
-	noError(c.t, os.WriteFile(app.prices, []byte("item,price\ntea,4.50\n"), 0o600))
-	noError(c.t, os.WriteFile(app.report, []byte(`print(shop:cards_issued(), ...)`), 0o600))
-	return app
+// followStepsForObjects follows the steps for the changes to results that refuse nothing.
+func (app *oldApplication) followStepsForObjects() {
+	c, t := app.c, app.c.t
+
+	checkStep(t, "the first value of `caller()`", "Store the second value")
+	if byID, byUser := app.ownsCart(); byID || !byUser {
+		t.Errorf("the cart's owner matches by id: %v, and by user: %v; want only by user", byID, byUser)
+	}
+
+	checkStep(t, "the whole text of a ledger's refusal", "`insufficient_funds: ledger:withdraw(...): ...`")
+	app.refused("insufficient_funds: ledger:withdraw(", "call", "ledger", "withdraw", "ann", "101", "too-much")
+	if got := c.syncsh("eval", "ledger:configure{}.key_ttl"); got != "86400" {
+		t.Errorf("the ledger's key_ttl is %s, want the 86400 that was configured", got)
+	}
 }
 
 // checkStep checks that the changelog's step for a feature contains the advice that the test follows.
-func (app *oldApplication) checkStep(feature, advice string) {
-	t := app.c.t
+func checkStep(t *testing.T, feature, advice string) {
 	t.Helper()
 	changelog, err := os.ReadFile("../../../CHANGELOG.md")
 	noError(t, err)
@@ -118,34 +191,5 @@ func (app *oldApplication) checkStep(feature, advice string) {
 	row, _, _ := strings.Cut(rest, "\n")
 	if !strings.Contains(row, advice) {
 		t.Fatalf("the changelog's step for %q is %q, want %q in it", feature, row, advice)
-	}
-}
-
-func (app *oldApplication) refused(reason string, args ...string) {
-	app.c.t.Helper()
-	if out, err := app.c.command(args...).CombinedOutput(); err == nil || !strings.Contains(string(out), reason) {
-		app.c.t.Fatalf("syncsh %s: %v, want a refusal with %q:\n%s", strings.Join(args, " "), err, reason, out)
-	}
-}
-
-// doctor returns the report, whatever it finds about the host.
-func (app *oldApplication) doctor() string {
-	out, _ := app.c.command("doctor").CombinedOutput()
-	return string(out)
-}
-
-// checkAnswers attempts a sale that fails for the nth time, and reads what the application has stored.
-func (app *oldApplication) checkAnswers(n int) {
-	app.c.t.Helper()
-	app.c.syncsh("eval", fmt.Sprintf(`assert(shop:sell("tea", 9) == false, "sold too much")
-local left, refused = shop:left("tea")
-assert(left == 5 and refused == %d, "wrong stock")
-assert(shop:holder(400000000000012) == "ann" and shop:cards_issued() == 1, "lost the card")
-assert(shop:price("tea") == "4.50", "wrong price")
-ledger:deposit("ann", 100, "first")
-assert(ledger:balance("ann") == 100, "paid twice")
-assert(queue:peek() == "remind ann", "lost the job")`, n))
-	if got := app.c.syncsh("call", "--json", "shop", "items"); got != `["tea"]` {
-		app.c.t.Errorf("the items are %s, want a list", got)
 	}
 }

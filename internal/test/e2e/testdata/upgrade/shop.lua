@@ -1,10 +1,13 @@
--- An application as it was written for 0.17. TestUpgradeApplicationOfRelease adapts it.
+-- An application as it was written for 0.17, which the tests in upgradeapp_test.go upgrade.
+
+local attempts = require("attempts")
 
 ---@class Shop
 ---@field cards table<string, string>
 ---@field stock table<string, integer>
 ---@field refused integer
 ---@field prices table<string, string>
+---@field cart? {id: string, user: string}
 local Shop = object("shop")
 
 function Shop:init()
@@ -32,7 +35,7 @@ end
 ---@param n integer
 ---@return boolean
 function Shop.replicated:sell(item, n)
-  local sold = pcall(take, self, item, n)
+  local sold = attempts.succeeds(take, self, item, n)
   if not sold then
     self.refused = self.refused + 1
   end
@@ -62,4 +65,16 @@ end
 
 function Shop.query:price(item)
   return self.prices[item]
+end
+
+function Shop.replicated:open_cart()
+  local id, user = caller()
+  self.cart = {id = id, user = user}
+  return true
+end
+
+--- Returns whether each of the two values of caller() is that of the cart's owner.
+function Shop.replicated:owns_cart()
+  local id, user = caller()
+  return id == self.cart.id, user == self.cart.user
 end
