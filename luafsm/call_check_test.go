@@ -113,7 +113,7 @@ func TestCheckWritesIsLinear(t *testing.T) {
 
 // After a shift, the handle of a packed row knows its index, and another row doesn't. Both cost the same.
 func TestCheckWritesCostsTheSameWhenPacked(t *testing.T) {
-	if *packed {
+	if forcesPacking() {
 		t.Skip("compares with an unpacked state")
 	}
 	cost := func(packed bool) int64 {

@@ -173,7 +173,7 @@ func TestWritesAllocateWhatTheyAreCharged(t *testing.T) {
 				t.Errorf("the charge for a row is %d, want %d", charged/rows, c.charge)
 			}
 			most := charged + int64(used.Bytes) + min(charged, doublingBytes) + 200_000
-			if allocated := int64(after.TotalAlloc - before.TotalAlloc); allocated > most && !*packed {
+			if allocated := int64(after.TotalAlloc - before.TotalAlloc); allocated > most && !forcesPacking() {
 				t.Errorf("%d bytes were allocated for a row, want at most %d", allocated/rows, most/rows)
 			}
 		})

@@ -10,6 +10,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/luafsm/state"
 	"github.com/syncsh/syncsh/raft"
 	"github.com/syncsh/syncsh/scripts"
 )
@@ -22,14 +23,23 @@ type rig struct {
 	seed  uint64
 }
 
-var packed = flag.Bool("packed", false, "make the machines of the tests pack all that they can")
+var (
+	packed  = flag.Bool("packed", false, "make the machines of the tests pack all that they can")
+	spilled = flag.Bool("spilled", false, "like -packed, and make them spill all that they can")
+)
 
 func testOptions() Options {
-	if *packed {
+	switch {
+	case *spilled:
+		return Options{Room: LeastRoom, Spill: state.NewMemorySpill(new(state.MemoryScratch))}
+	case *packed:
 		return Options{Room: LeastRoom}
 	}
 	return Options{}
 }
+
+// forcesPacking reports whether a flag makes the machines of the tests pack.
+func forcesPacking() bool { return *packed || *spilled }
 
 // newRig returns a rig with a state machine of the current version, at index 0.
 func newRig(t testing.TB) *rig {
@@ -221,7 +231,7 @@ func restored(t testing.TB, m *Machine) *Machine {
 	if err := v.Dump(&b); err != nil {
 		t.Fatal(err)
 	}
-	out, err := Restore(&b, Options{Room: m.opts.Room})
+	out, err := Restore(&b, Options{Room: m.opts.Room, Spill: m.opts.Spill})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/luafsm"
+	"github.com/syncsh/syncsh/luafsm/state"
 	"github.com/syncsh/syncsh/raft"
 )
 
@@ -110,10 +111,13 @@ type recorder struct {
 // once.
 var scriptCache = new(luafsm.Memo)
 
-// packing is for the machines that replay a run. They pack all that they can, and the one that records it packs nothing.
-var packing = luafsm.Options{Memo: scriptCache, Room: luafsm.LeastRoom}
+// The machines that replay a run pack all that they can, and most of them spill it too. The one that records it does neither.
+var (
+	packing  = luafsm.Options{Memo: scriptCache, Room: luafsm.LeastRoom}
+	spilling = luafsm.Options{Memo: scriptCache, Room: luafsm.LeastRoom, Spill: state.NewMemorySpill(new(state.MemoryScratch))}
+)
 
-func newMachine() *luafsm.Machine { return luafsm.New(packing) }
+func newMachine() *luafsm.Machine { return luafsm.New(spilling) }
 
 func newRecorder(seed uint64) *recorder {
 	r := &recorder{run: &run{seed: seed}, m: luafsm.New(luafsm.Options{Memo: scriptCache}), clock: 1_800_000_000_000}
@@ -203,7 +207,7 @@ func dumpOf(m *luafsm.Machine) *bytes.Buffer {
 }
 
 func restored(m *luafsm.Machine) *luafsm.Machine {
-	return must(luafsm.Restore(dumpOf(m), packing))
+	return must(luafsm.Restore(dumpOf(m), []luafsm.Options{packing, spilling}[m.Index()%2]))
 }
 
 var querier = luafsm.NewQuerier()

@@ -10,6 +10,7 @@ import (
 	"github.com/syncsh/syncsh/internal/sim/virtual"
 	"github.com/syncsh/syncsh/internal/wire"
 	"github.com/syncsh/syncsh/luafsm"
+	"github.com/syncsh/syncsh/luafsm/state"
 	"github.com/syncsh/syncsh/persist"
 	"github.com/syncsh/syncsh/raft"
 )
@@ -135,8 +136,12 @@ func (m *member) boot() error {
 			Untrusted: m.lossy, FlushMs: flushMs, PeriodMs: m.periodMs(),
 		},
 	}
-	if (w.seed+uint64(m.id))%2 == 0 { // members that pack their tables must agree with those that don't
+	switch (w.seed + uint64(m.id)) % 4 { // members that pack or spill their tables must agree with those that don't
+	case 0:
 		config.Machine.Room = luafsm.LeastRoom
+	case 2:
+		config.Machine.Room = luafsm.LeastRoom
+		config.Machine.Spill = state.NewMemorySpill(new(state.MemoryScratch))
 	}
 	config.Replica.Raft.ID, config.Replica.Raft.Seed = m.id, w.rng.Uint64()
 	m.configurePolicies(&config.Replica)
