@@ -7,8 +7,9 @@ import (
 
 // A pageCache holds recently loaded pages. A page's serial number determines its slot, so a lookup takes no lock.
 type pageCache struct {
-	slots []atomic.Pointer[cachedPage]
-	limit int
+	limit     int
+	slots     []atomic.Pointer[cachedPage] // nil until a page has been stored, since the collector has to scan them
+	allocated sync.Once
 
 	mu    sync.Mutex
 	bytes int // the sum of the weights in slots
@@ -33,9 +34,9 @@ const (
 	slotBytes = 1024
 )
 
-func (c *pageCache) setLimit(bytes int) {
-	c.slots = make([]atomic.Pointer[cachedPage], bytes/slotBytes+1)
-	c.limit = bytes
+// allocate must precede the first use of a page.
+func (c *pageCache) allocate() {
+	c.allocated.Do(func() { c.slots = make([]atomic.Pointer[cachedPage], c.limit/slotBytes+1) })
 }
 
 func (c *pageCache) slot(id pageID) *atomic.Pointer[cachedPage] {
