@@ -280,6 +280,7 @@ func TestLargeRecordsStayCold(t *testing.T) {
 			for _, field := range []string{"title", "body"} {
 				must(record.SetString(field, textOf(i, 1500)))
 			}
+			must(record.SetString("read", lua.LFalse))
 			must(object.SetIndex(i, record))
 			for j := range 20 { // a round may begin and end within this transaction
 				must(object.Set(textOf(i*100+j, 10), textOf(j, 100)))
