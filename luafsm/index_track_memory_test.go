@@ -52,6 +52,9 @@ func TestLargeTrackerHoldsWhatItIsCharged(t *testing.T) {
 
 // A deploy's trial holds a version that its host can't release, so that must not make a migration copy the indexes.
 func TestTrialCopiesNoIndex(t *testing.T) {
+	if *spilled {
+		t.Skip("counts the copies of indexes that are in memory")
+	}
 	r := newRig(t)
 	r.mustDeploy("data.lua", manyIndexesScript)
 	r.mustExec(`for i = 1, 2000 do data.rows[i] = {a = i .. ("x"):rep(200), b = i} end`)
