@@ -33,6 +33,7 @@ var variables = []struct {
 	{regexp.MustCompile(`\b(?:[iI]ndex(?:es)?"?[:= ] ?|undoing |commit |applied )(\d+)(?: to (\d+))?`), indexPattern},
 	{regexp.MustCompile(`(\d+) +` + timePattern), indexPattern},    // a call in the history
 	{regexp.MustCompile(`^(\d+) +\S+ (?:=|emits) `), indexPattern}, // a line of syncsh watch
+	{regexp.MustCompile(`^ +(\d+)  transfer `), indexPattern},      // a payment that undo takes back
 }
 
 // indexPattern is the only pattern with a group, so the groups of a match are its indexes.
