@@ -11,6 +11,8 @@ import (
 const (
 	fieldsMax      = 256
 	fieldsBytesMax = 1 << 20
+	// outlineQueriesMax limits the round trips. Each nested table that is large takes up to two.
+	outlineQueriesMax = 16
 	// fieldBytesMax limits the value of a Field, and is the size of a query.
 	fieldBytesMax = 2 << 10
 )
@@ -29,15 +31,20 @@ type Outline struct {
 	ReadBytes int // what it took to read them
 }
 
-// ReadOutline reads the outline of the table at a path.
-func ReadOutline(query func(command.PageQuery) (command.TablePage, error), path command.Path) (Outline, error) {
+// ReadOutline reads the outline of the table at a path. It reads its size, and then fields while wantsMore returns true.
+func ReadOutline(query func(command.PageQuery) (command.TablePage, error), path command.Path, wantsMore func() bool) (Outline, error) {
 	head, err := query(command.PageQuery{Path: path})
 	o := Outline{Size: head.Size}
 	if err != nil || head.Length > 0 || head.Size > fieldsMax {
 		return o, err
 	}
+	queries := 1
+	mayQuery := func() bool {
+		queries++
+		return queries <= outlineQueriesMax && wantsMore()
+	}
 	q := command.PageQuery{Path: path, Order: command.Ascending, Entries: fieldsMax, Bytes: fieldBytesMax}
-	for len(o.Fields) < o.Size && o.ReadBytes < fieldsBytesMax {
+	for len(o.Fields) < o.Size && o.ReadBytes < fieldsBytesMax && mayQuery() {
 		page, err := query(q)
 		if err != nil {
 			return o, err
@@ -46,6 +53,9 @@ func ReadOutline(query func(command.PageQuery) (command.TablePage, error), path 
 			o.ReadBytes += len(e.Key) + len(e.Value)
 			f := Field{Entry: command.Entry{Key: bytes.Clone(e.Key), Value: shortened(e.Value)}}
 			if f.Value == nil {
+				if !mayQuery() {
+					return o, nil
+				}
 				nested, err := query(command.PageQuery{Path: path.With(e.Key)})
 				if err != nil {
 					return o, err

@@ -183,14 +183,9 @@ func (sc *scanner) keepPending() error {
 
 // describeLarge fills in what a match has instead of its value.
 func (sc *scanner) describeLarge(m *Match) error {
-	if sc.ReadsFields {
-		o, err := ReadOutline(sc.cursor.Page, sc.path.With(m.Key))
-		m.Size = o.Size
-		m.Fields = o.Fields
-		return err
-	}
-	head, err := sc.cursor.Page(command.PageQuery{Path: sc.path.With(m.Key)})
-	m.Size = head.Size
+	o, err := ReadOutline(sc.cursor.Page, sc.path.With(m.Key), func() bool { return sc.ReadsFields })
+	m.Size = o.Size
+	m.Fields = o.Fields
 	return err
 }
 

@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/syncsh/syncsh/internal/test/memnet"
 )
 
 // A record that is too large to read still shows its fields, on a page and in a search.
@@ -27,6 +30,29 @@ func TestLargeRecordShowsItsFields(t *testing.T) {
 			t.Errorf("%s: got %s and %d more, want %s", name, got, g.Rows[0].Others, want)
 		}
 	}
+}
+
+// Over a slow link, reading the fields of large tables neither times a page out nor holds up a search.
+func TestLargeRecordsOverASlowLink(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		r := startOutageRig(t, 1)
+		must(r.admin.ExecLua(t.Context(), `
+			shop.users = {}
+			for i = 1, 200 do shop.users["u" .. i] = {bio = ("x"):rep(3000)} end
+			shop.teams = {copy(shop.users), copy(shop.users)}`))
+		memnet.Of(t).Delay(func(memnet.Packet) time.Duration { return 50 * time.Millisecond })
+		for _, path := range [][]string{nil, {"teams"}} {
+			at := location{"shop", path}
+			if a := r.ask(consoleRequest{Op: "records", Records: recordsQuery{location: at}}, nil); a.Problem != "" || a.Lag != "" {
+				t.Errorf("%q: got the problem %q and the lag %q", path, a.Problem, a.Lag)
+			}
+			began := time.Now()
+			r.await(consoleRequest{Op: "search", Search: searchQuery{location: at, Filter: "true", Run: 1 + len(path)}}, `"running":false`)
+			if took := time.Since(began); took > 10*time.Second {
+				t.Errorf("%q: the search took %v", path, took)
+			}
+		}
+	})
 }
 
 func TestFormShowsTuples(t *testing.T) {

@@ -170,13 +170,14 @@ func (r *tableReader) entries(ctx context.Context, q command.PageQuery) (entries
 	return entries, nil
 }
 
-// outlineAt reads the outline of a nested table.
+// outlineAt reads the outline of a nested table. An object's own fields are not shown as records, so they only get a size.
 func (r *tableReader) outlineAt(ctx context.Context, key []byte) (records.Outline, error) {
+	wantsMore := func() bool { return len(r.path) > 0 && time.Now().Before(r.enough) }
 	return records.ReadOutline(func(q command.PageQuery) (command.TablePage, error) {
 		nested := *r
 		nested.path = q.Path
 		return nested.query(ctx, q)
-	}, r.path.With(key))
+	}, r.path.With(key), wantsMore)
 }
 
 // continues reports whether any entry follows key in the given order.

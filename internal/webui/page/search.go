@@ -128,7 +128,7 @@ func (c *Console) startSearch(ctx context.Context, q searchQuery) (s *search, er
 	if s.Search, err = records.NewSearch(ctx, criteria, matchesMax, matchesBytesMax); err != nil {
 		return nil, err
 	}
-	s.ReadsFields = true
+	s.ReadsFields = len(s.path) > 0 // an object's own fields are not shown as records
 	cursor := c.staleSource(ctx).Open(q.Object)
 	first, err := cursor.Page(scan.All(s.path))
 	if err != nil {
