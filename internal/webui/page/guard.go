@@ -5,8 +5,10 @@ package page
 //
 //   - The record, which is the innermost table that is an item of a list or of a declared map, must stay the same
 //     as a whole. Nothing in the data tells a number that counts from one that identifies.
-//   - An item around the record must keep its names: its strings and its field id. That is also enough for a record
-//     that has an id, that is too large to compare, or whose user says so.
+//   - It only has to keep its names, which are its strings and its field id, if it has an id or if its user says so.
+//   - The same goes for an item around the record, where a field name counts like an id. Any other string may be a
+//     status, which the next item takes over.
+//   - An item that is too large to compare must keep its names instead, and its list must keep its length.
 //   - Names count only if no other item of the list has them. Otherwise the item's numbers and booleans are added,
 //     and if those don't tell it apart either, it is compared as a whole.
 
@@ -25,7 +27,10 @@ import (
 // pinBytesMax limits the entry that a pin compares, since pins are in the source of an edit.
 const pinBytesMax = 128
 
-const idField = "id"
+const (
+	idField   = "id"
+	nameField = "name"
+)
 
 // chooseGuard returns the pins for a path, and the index of the step whose whole value must stay the same.
 func (c *Console) chooseGuard(ctx context.Context, steps []step, value []byte, byNames bool) (pins []string, whole int, err error) {
@@ -44,7 +49,8 @@ func (c *Console) chooseGuard(ctx context.Context, steps []step, value []byte, b
 			return nil, 0, err
 		}
 		isSmall := err == nil
-		if i == record && isSmall && !byNames && !slices.ContainsFunc(entries, isID) {
+		namesSuffice := byNames || slices.ContainsFunc(entries, isID) || (i != record && slices.ContainsFunc(entries, isName))
+		if isSmall && !namesSuffice {
 			return pins, i, nil
 		}
 		if !s.inList() {
@@ -54,12 +60,13 @@ func (c *Console) chooseGuard(ctx context.Context, steps []step, value []byte, b
 		switch {
 		case err != nil:
 			return nil, 0, err
-		case found != nil:
+		case found != nil && namesSuffice:
 			pins = append(pins, found...)
 		case isSmall:
 			return pins, i, nil
-		case s.length == 1:
-			pins = append(pins, "#"+s.table+" == 1")
+		case found != nil, s.length == 1:
+			pins = append(pins, fmt.Sprintf("#%s == %d", s.table, s.length))
+			pins = append(pins, found...)
 		default:
 			return nil, 0, errors.New(s.target + " is too large to compare, and no field tells it from the other items of its list; use 'syncsh exec'")
 		}
@@ -105,6 +112,10 @@ func isPinnable(e command.Entry) bool {
 }
 
 func isID(e command.Entry) bool { return stringOf(e.Key) == idField && isPinnable(e) }
+
+func isName(e command.Entry) bool {
+	return stringOf(e.Key) == nameField && isPinnable(e) && kindOf(e.Value) == kindString
+}
 
 func pinsOf(item string, fields []command.Entry) (pins []string) {
 	for _, e := range fields {

@@ -15,6 +15,7 @@ func TestEditNeverLandsOnAnotherRecord(t *testing.T) {
 	admin, _ := startShop(t)
 	c := openConsole(t, admin)
 	const shift = `table.remove(shop.l, 1)`
+	const large = `("x"):rep(300000), ("y"):rep(300000)`
 	for _, row := range []struct{ name, list, path, meanwhile string }{
 		{"only a number differs", `{{n = 1, s = "open"}, {n = 2, s = "open"}}`, "1/s", shift},
 		{"only a nested table differs", `{{s = "open", t = {1}}, {s = "open", t = {2}}}`, "1/s", shift},
@@ -29,6 +30,10 @@ func TestEditNeverLandsOnAnotherRecord(t *testing.T) {
 		{"an outer item has a field more", `{{s = "a", l = {{v = 0}}}, {s = "a", z = "b", l = {{v = 0}}}}`, "1/l/1/v", shift},
 		{"a new outer item has another id", `{{id = 1, s = "a", l = {{v = 0}}}}`, "1/l/1/v", `shop.l[1] = {id = 2, s = "a", l = {{v = 0}}}`},
 		{"the inner list shifts", `{{s = "a", l = {{v = 0, n = 1}, {v = 0, n = 2}}}}`, "1/l/1/v", `table.remove(shop.l[1].l, 1)`},
+		{"the next outer item takes over a status", `{{n = 1, s = "packing", l = {{id = 7, v = 1}}}, {n = 2, s = "waiting", l = {{id = 7, v = 1}}}}`,
+			"1/l/1/v", shift + ` shop.l[1].s = "packing"`},
+		{"the next large item takes over a status", `{{n = 1, s = "packing", v = 1, a = {` + large + `}}, {n = 2, s = "waiting", v = 1, a = {` + large + `}}}`,
+			"1/v", shift + ` shop.l[1].s = "packing"`},
 		{"rows of a matrix", `{{0, 1}, {0, 2}}`, "1/1", shift},
 	} {
 		must(admin.ExecLua(t.Context(), `shop.l = `+row.list))
