@@ -10,8 +10,9 @@ const prefix = "draft ";
 /** @type {Map<string, string>} */
 const unstored = new Map(); // the drafts that only this tab has, by name
 
+// The login ends with the address of a node, which is left out: syncsh web may use another one next time.
 /** @param {string} name */
-const keyOf = name => prefix + JSON.stringify([cluster.cluster, cluster.login, cluster.acting, name]);
+const keyOf = name => prefix + JSON.stringify([cluster.cluster, cluster.login.replace(/[^@ ]*$/, ""), cluster.acting, name]);
 
 /**
  * @param {string} name
