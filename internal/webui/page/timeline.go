@@ -25,7 +25,8 @@ type timeline struct {
 	onSetback func()
 
 	mu      sync.Mutex
-	index   uint64   // the highest that a response has had
+	index   uint64   // the highest that a read has had
+	written uint64   // the highest that a write has had; a healthy follower may not have applied it yet
 	setback *setback // the latest one, if any
 }
 
@@ -47,6 +48,20 @@ func (t *timeline) advance(index uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.index = max(t.index, index)
+}
+
+// noteWrite makes the views that begin from now on include a write.
+func (t *timeline) noteWrite(index uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.written = max(t.written, index)
+}
+
+// reached is like highest, but also counts writes.
+func (t *timeline) reached() uint64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return max(t.index, t.written)
 }
 
 func (t *timeline) lastSetback() *setback {
@@ -105,11 +120,12 @@ func (t *timeline) confirm(ctx context.Context, timeout time.Duration) (lag stri
 	defer cancel()
 	quorum, cancelQuorum := context.WithTimeout(ctx, timeout/2)
 	defer cancelQuorum()
-	floor := t.highest()
+	floor := t.reached()
 	res, err := t.send(quorum, wire.Linearizable, command.AppendSettings(nil))
 	switch {
 	case denied(err): // the view's own error says more
 	case err != nil:
+		t.advance(t.reached())
 		return t.explainLag(ctx)
 	case res.Index < floor:
 		t.goBack(floor, res.Index)
@@ -123,8 +139,9 @@ func (t *timeline) confirm(ctx context.Context, timeout time.Duration) (lag stri
 func (t *timeline) goBack(from, to uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.index >= from { // or another request has noticed it first
+	if max(t.index, t.written) >= from { // or another request has noticed it first
 		t.index = to
+		t.written = 0
 		t.setback = &setback{from, to}
 	}
 }

@@ -3,10 +3,12 @@ package page
 import (
 	"encoding/json"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -92,6 +94,7 @@ var (
 	jobsRequest   = consoleRequest{Op: "jobs", Name: "queue", State: stateReady}
 	timersRequest = consoleRequest{Op: "timers", Name: "shop"}
 	statusRequest = consoleRequest{Op: "move"}
+	fillRequest   = consoleRequest{Op: "call", Call: call{Object: "shop", Method: "fill", Args: []argument{{Text: "1", Syntax: syntaxLua}}}}
 )
 
 // Nodes restart one after another, with entries after their snapshots. The page's index never falls.
@@ -296,4 +299,42 @@ func TestOutageBlamesTheNode(t *testing.T) {
 			r.await(ordersRequest, `"size":3`)
 		})
 	}
+}
+
+// A call may return before the console's node has applied it. The views that are in flight meanwhile are still live.
+func TestOwnWritesAreNoLag(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		r := startOutageRig(t, 3)
+		follower := (r.Leader() + 1) % 3
+		if err := r.client.Use(t.Context(), r.Addrs[follower]); err != nil {
+			t.Fatal(err)
+		}
+		memnet.Of(t).Delay(func(memnet.Packet) time.Duration { return time.Duration(1+rand.N(10)) * time.Millisecond })
+		var calls sync.WaitGroup
+		calls.Go(func() {
+			for range 100 {
+				if problem := r.ask(fillRequest, nil).Problem; problem != "" {
+					t.Error(problem)
+				}
+			}
+		})
+		for range 50 {
+			if a := r.ask(ordersRequest, nil); a.Problem != "" || a.Lag != "" {
+				t.Errorf("got the problem %q and the lag %q in a healthy cluster", a.Problem, a.Lag)
+				break
+			}
+		}
+		calls.Wait()
+	})
+}
+
+// A console that has read nothing still shows no state from before its own call.
+func TestOwnWriteIsNeverUndone(t *testing.T) {
+	memnet.Test(t, func(t *testing.T) {
+		r := startOutageRig(t, 3)
+		r.await(fillRequest, `"index"`)
+		r.killAll()
+		r.Restart(0)
+		r.await(ordersRequest, "The node is catching up", `"lag"`)
+	})
 }
