@@ -159,7 +159,8 @@ func TestBuildKeepsTheLimitOfASpilledState(t *testing.T) {
 		if !r.m.Usage().Spilled {
 			t.Fatalf("the state is not spilled: %+v", r.m.Usage())
 		}
-		if got := r.exec(readOneTextOf, 10_000); want == "" {
+		got := r.exec(readOneTextOf, 10_000)
+		if want == "" {
 			r.expect("spilled by the build", got, "")
 		} else {
 			r.expectPart("spilled anyway", got, want)

@@ -60,7 +60,8 @@ func newPages(t *testing.T, o Options) *pages {
 func (p *pages) add(size int) bool {
 	added := page{size: size, seed: p.rand.Uint64()}
 	at, ok := p.Write(added.content())
-	if added.at = at; ok {
+	added.at = at
+	if ok {
 		p.live = append(p.live, added)
 	}
 	return ok
@@ -92,7 +93,8 @@ func (p *pages) check() {
 	for _, want := range p.live {
 		got := make([]byte, want.size)
 		p.ReadAhead(want.at, want.at+int64(want.size))
-		if p.Read(got, want.at); !bytes.Equal(got, want.content()) {
+		p.Read(got, want.at)
+		if !bytes.Equal(got, want.content()) {
 			p.t.Fatalf("the page %+v has changed", want)
 		}
 	}
