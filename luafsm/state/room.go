@@ -52,8 +52,12 @@ var sizeFor = func() (sizes [roomMax + 1]contentSize) {
 // newContent returns a content without values that has room for at least n, up to roomMax.
 func newContent(epoch uint64, l *layout, n int) *content {
 	size := &sizeFor[min(n, roomMax)]
-	c := size.allocate()
-	c.layout, c.room = l, size.room
+	return size.allocate().prepare(epoch, l, size.room)
+}
+
+// prepare sets up an empty content, and returns it.
+func (c *content) prepare(epoch uint64, l *layout, room uint8) *content {
+	c.layout, c.room = l, room
 	c.epochHigh, c.epochLow = uint16(epoch>>32), uint32(epoch)
 	return c
 }
@@ -87,7 +91,7 @@ func (t *Table) replace(c, next *content) *content {
 
 // resize replaces t's writable content c with a copy that has room for n values.
 func (t *Table) resize(c *content, n int) *content {
-	next := newContent(c.epoch(), c.layout, n)
+	next := t.Store().newContent(c.epoch(), c.layout, n)
 	next.fill(c.vals())
 	return t.replace(c, next)
 }
