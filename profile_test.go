@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"runtime"
 	"strconv"
 	"sync"
 	"testing"
@@ -17,7 +18,7 @@ import (
 
 // BenchmarkProfile is the workload that "make pgo" profiles for profile-guided optimization. It
 // runs three durable nodes and sends them pipelined calls, reads, HTTP requests, and calls of the
-// Lua methods that "make compare" measures. Last come reads and transfers in a large table.
+// Lua methods that "make compare" measures. Last come reads and transfers in a large table, and the built-in objects.
 func BenchmarkProfile(b *testing.B) {
 	methods, err := os.ReadFile("internal/test/compare/workloads/methods.lua")
 	if err != nil {
@@ -31,7 +32,7 @@ func BenchmarkProfile(b *testing.B) {
 	var lastNode *syncsh.Node
 	for i, addr := range addrs {
 		lastNode = startNode(b, syncsh.Config{Name: fmt.Sprint("n", i), Dir: b.TempDir(), Addr: addr, Join: addrs, Expect: 3,
-			Library: []string{"counter"}, Scripts: luaFiles("methods.lua", string(methods), "bank.lua", string(bank))})
+			Library: []string{"counter", "leaderboard", "lock", "queue"}, Scripts: luaFiles("methods.lua", string(methods), "bank.lua", string(bank))})
 	}
 	// clientOf blocks until the node has deployed its scripts, so the cluster is ready afterwards.
 	c := clientOf(b, lastNode)
@@ -51,6 +52,7 @@ func BenchmarkProfile(b *testing.B) {
 			}
 		}
 		readAndTransfer(b, c)
+		useBuiltIns(b, c)
 	}
 }
 
@@ -77,6 +79,39 @@ func readAndTransfer(b *testing.B, c *client.Client) {
 					_, err = c.Query(ctx, "bank", "balance", account())
 				}
 				if err != nil {
+					b.Error(err)
+					return
+				}
+			}
+		})
+	}
+	callers.Wait()
+}
+
+// useBuiltIns sends pipelined calls that set and cancel timers, and queries that build their results.
+func useBuiltIns(b *testing.B, c *client.Client) {
+	const inFlight, duration = 512, 8 * time.Second
+	call := func(object, method string, args ...any) []any {
+		results, err := c.Call(b.Context(), object, method, args...)
+		if err != nil {
+			b.Errorf("%s:%s: %v", object, method, err)
+			runtime.Goexit()
+		}
+		return results
+	}
+	end := time.Now().Add(duration)
+	var callers sync.WaitGroup
+	for caller := range inFlight {
+		name := "caller:" + strconv.Itoa(caller)
+		callers.Go(func() {
+			for time.Now().Before(end) {
+				call("lock", "try_acquire", name, "worker", 3000)
+				call("lock", "release", name, "worker")
+				call("queue", "put", name)
+				job := call("queue", "reserve", 3000)[0].(map[string]any)
+				call("queue", "ack", job["receipt"])
+				call("leaderboard", "add", name, rand.N(100))
+				if _, err := c.Query(b.Context(), "leaderboard", "top", 10); err != nil {
 					b.Error(err)
 					return
 				}
