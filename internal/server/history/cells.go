@@ -1,6 +1,7 @@
 package history
 
 import (
+	"bytes"
 	"fmt"
 	"iter"
 	"math"
@@ -64,12 +65,15 @@ func (c *cells) add(r row, v lua.LValue) {
 	c.last = r
 	c.count++
 	if len(c.open) >= cellPageBytes {
+		buffer := c.open
 		c.endPage()
+		c.open = buffer[:0] // the page is a copy
 	}
 }
 
 func (c *cells) endPage() {
 	if len(c.open) == 0 {
+		c.open = nil
 		return
 	}
 	blob, err := offline.NewBlob(c.open)
@@ -174,17 +178,34 @@ func (c *cells) filter(keep func(row, lua.LValue) bool) *cells {
 	return kept
 }
 
+// identical reports whether both have the same pages, and so the same cells. It decodes none. A migration leaves most
+// columns as they are, and a walk fills the pages of those alike.
+func (c *cells) identical(other *cells) bool {
+	if c.len() != other.len() || c.len() == 0 {
+		return c.len() == other.len()
+	}
+	c.endPage()
+	other.endPage()
+	return slices.EqualFunc(c.pages, other.pages, func(a, b cellPage) bool { return bytes.Equal(a.blob.Bytes(), b.blob.Bytes()) })
+}
+
 // without returns the cells that other lacks, or has another value in.
 func (c *cells) without(other *cells) *cells {
+	if c.identical(other) {
+		return nil
+	}
 	return c.filter(func(r row, v lua.LValue) bool { return !sameValue(v, other.get(r)) })
 }
 
 // within reports whether other has all of the cells.
-func (c *cells) within(other *cells) bool { return everyRow(c, other, sameValue) }
+func (c *cells) within(other *cells) bool { return c.identical(other) || everyRow(c, other, sameValue) }
 
 // equal reports whether both have exactly the same cells.
 func (c *cells) equal(other *cells) bool {
-	return c.len() == other.len() && everyRow(c, other, func(a, b lua.LValue) bool { return a == b })
+	if c.len() != other.len() {
+		return false
+	}
+	return c.identical(other) || everyRow(c, other, func(a, b lua.LValue) bool { return a == b })
 }
 
 // sameValue reports whether two values are equal, apart from the rounding of fractions.

@@ -66,6 +66,31 @@ func TestCellsAcrossPages(t *testing.T) {
 	}
 }
 
+// Most columns are the same before and after a migration. Comparing those decodes no cell, which would allocate.
+func TestUnchangedCellsAreNotDecoded(t *testing.T) {
+	const rows = 10_000
+	column := func(last string) *cells {
+		c := new(cells)
+		for i := range rows {
+			c.add(instanceRow(i), lua.LString("same"))
+		}
+		c.add(instanceRow(rows), lua.LString(last))
+		return c
+	}
+	before, after, changed := column("old"), column("old"), column("new")
+	allocations := testing.AllocsPerRun(1, func() {
+		if !before.equal(after) || !before.within(after) || before.without(after).len() > 0 {
+			t.Error("equal columns differ")
+		}
+	})
+	if allocations > rows/100 {
+		t.Errorf("comparing %d rows took %.0f allocations", rows, allocations)
+	}
+	if before.equal(changed) || before.within(changed) || before.without(changed).len() != 1 {
+		t.Error("a change in the last row was overlooked")
+	}
+}
+
 // The number of passes, which follows the memory, changes no result.
 func TestWithoutValuesInPasses(t *testing.T) {
 	multiples := func(of int) *cells {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/server/offline"
 	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/raft"
 )
@@ -123,7 +124,9 @@ type firstCall struct {
 // are of deployed scripts. It returns nil if the last one fails at that point.
 func (p *Past) runFirst(ctx context.Context, t *tally, call original, deploys ...[]command.Script) (ran *firstCall, err error) {
 	e := call.entry
-	second, err := p.Copy(call.before)
+	options := p.options()
+	options.Packed = false // the copy is gone before it would pay to pack what the migration writes
+	second, err := call.before.Clone(options, offline.Check)
 	if err != nil {
 		return nil, err
 	}

@@ -26,21 +26,24 @@ func newWitness(s *sheet) *witness {
 	w := &witness{sheet: s, byContent: map[uint64]*column{}, written: map[uint64][]*column{}, rowKeys: map[uint64]bool{}}
 	var confirmed []*cells // the new flags on which the replay agrees
 	for _, c := range s.columns {
-		content := c.after.content()
 		if c.isKeys {
-			w.rowKeys[content] = true
+			w.rowKeys[c.after.content()] = true
 		}
 		if c.after.within(c.before) {
 			continue
 		}
+		content := c.after.content()
 		w.written[content] = append(w.written[content], c)
 		if !c.isKeys && w.areFlags(c.after) && c.replayed.within(c.after) {
 			confirmed = append(confirmed, c.after)
 		}
 	}
 	for _, c := range s.columns {
+		if c.before.within(c.after) {
+			continue
+		}
 		content := c.before.content()
-		if c.before.within(c.after) || w.written[content] != nil {
+		if w.written[content] != nil {
 			continue
 		}
 		w.removed = append(w.removed, c)
