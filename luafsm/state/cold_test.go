@@ -424,3 +424,21 @@ func TestReadAheadAnnouncesPages(t *testing.T) {
 		}
 	}
 }
+
+// Small maps with keys of their own look like records, but their keys take most of their memory.
+func TestKeysOfSmallMapsSpill(t *testing.T) {
+	const maps, room = 200, 64 << 10
+	s, object, _ := newSpillingStore(room)
+	for i := 1; i <= maps; i++ {
+		commitAndSpill(s, func() {
+			members := s.NewTable(0, 0)
+			for j := range shapeKeysMax {
+				must(members.Set(textOf(i*100+j, 36), lua.LTrue))
+			}
+			must(object.SetIndex(i, members))
+		})
+	}
+	if warm := warmBytes(object); warm > room/4 {
+		t.Errorf("%d bytes are warm, with room for %d", warm, room)
+	}
+}

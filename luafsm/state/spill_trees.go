@@ -58,6 +58,9 @@ func (s *Store) isWorthWidening(t *Table) bool {
 			bytes += footprint(noKey, v) - (cellBytes - wordBytes)
 		}
 	}
+	for _, k := range c.keys() { // nothing shows whether other tables share them
+		bytes += keyBytes + len(k.s)
+	}
 	return s.spiller.isWorthwhile(bytes, 2*freezeBytesMin)
 }
 
