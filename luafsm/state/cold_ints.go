@@ -109,18 +109,76 @@ func (s *Store) thawInts(n *intNode) {
 	n.epoch = s.epoch
 }
 
-// overwriteOrThawInts is like overwriteOrThaw, for a writable leaf. v must not be nil.
+// overwriteOrThawInts is like overwriteOrThaw, for a writable leaf. v must not be nil. If the leaf stays cold
+// although i is new, the entry has been added.
 func (s *Store) overwriteOrThawInts(n *intNode, i int, v lua.LValue) (old lua.LValue) {
 	j, ok := slices.BinarySearch(n.keys, i)
 	if ok {
 		return n.vals[j].swap(v)
 	}
 	if old = n.getCold(i); old == nil {
-		s.thawInts(n)
+		if n.count == intsMax || !s.editPart(n, i, v) {
+			s.thawInts(n)
+		}
 		return nil
 	}
 	n.keys = insertAt(n.keys, j, i)
 	n.vals = insertAt(n.vals, j, wordOf(v))
 	s.warmed(footprint(noKey, v))
 	return old
+}
+
+// removeOrThawInts removes i from the writable, cold leaf n, and returns its value. Or it thaws n, and returns nil.
+func (s *Store) removeOrThawInts(n *intNode, i int) lua.LValue {
+	if old := n.getCold(i); s.editPart(n, i, nil) {
+		return old
+	}
+	s.thawInts(n)
+	return nil
+}
+
+// editPart adds the new index i to a writable, cold leaf, or removes i if v is nil. It rewrites one page, whereas a thaw
+// may cost 32 of them. It does nothing and reports false if the leaf is better thawed, as at either end, where the next
+// edit is likely to follow.
+func (s *Store) editPart(n *intNode, i int, v lua.LValue) bool {
+	if n.cold.parts == nil || s.fork != nil || i <= n.first {
+		return false
+	}
+	w, k := &s.spiller.writer, indexKey(i)
+	at := n.cold.partFor(k)
+	overlay := n.appendCells(nil)
+	covered := n.cold.overlayOf(at, overlay)
+	stored := n.cold.part(at).page.read(&w.buffer)
+	cells := stored.appendCells(nil, covered)
+	j, _ := search(cells, k)
+	added := 1
+	if v == nil {
+		cells, added = slices.Delete(cells, j, j+1), -1
+	} else {
+		cells = slices.Insert(cells, j, cellOf(k, wordOf(v)))
+	}
+	isLast := n.cold.part(at).before+j == max(n.count, n.count+added)-1
+	if isLast || spillableBytes(cells) == 0 {
+		return false
+	}
+	e := w.replacePart(s.spiller.Spill, n.cold, at, cells, added)
+	if e == nil {
+		return false
+	}
+	s.retain(0, spillableBytes(covered)) // the values may be older than their node
+	overlay = slices.DeleteFunc(overlay, func(it cell) bool { return n.cold.partFor(it.key()) == at })
+	n.setOverlay(appendMerged(nil, overlay, unspillable(cells)))
+	n.cold = e
+	n.count += added
+	return true
+}
+
+// setOverlay replaces the overlay of a cold leaf.
+func (n *intNode) setOverlay(cells []cell) {
+	n.keys, n.vals = nil, nil
+	if len(cells) > 0 {
+		held := intLeafOf(cells)
+		held.storeKeys()
+		n.keys, n.vals = held.keys, held.vals
+	}
 }

@@ -10,7 +10,7 @@ import (
 // tables with a header, and those that have been overwritten since. The overlay hides the pages. So whatever looks
 // only for tables with a header needs no I/O.
 //
-// The keys of a cold leaf never change. Adding or removing one thaws the leaf, which makes it an ordinary one again.
+// Adding or removing a key thaws the leaf, which makes it an ordinary one again. Only Store.editPart avoids that.
 //
 // This file has the cold leaves of btree.go, and cold_ints.go those of ints.go.
 

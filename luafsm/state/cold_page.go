@@ -61,6 +61,16 @@ func spillableBytes(cells []cell) (bytes int) {
 	return bytes
 }
 
+// unspillable returns the cells that must stay in an overlay.
+func unspillable(cells []cell) (overlay []cell) {
+	for _, it := range cells {
+		if !canSpill(it.key(), it.val.value()) {
+			overlay = insertAt(overlay, len(overlay), it)
+		}
+	}
+	return overlay
+}
+
 // count returns the number of entries. The zero page has none.
 func (p *page) count() int {
 	if p.raw == nil {

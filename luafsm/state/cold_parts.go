@@ -98,18 +98,47 @@ func (w *leafWriter) write(to *Spill, old *extent, cells []cell) *extent {
 		}
 	}
 	switch {
-	case slices.ContainsFunc(w.parts, func(p part) bool { return p.page == nil }):
+	case w.refused():
 		return nil
 	case len(w.parts) == 1:
 		return w.parts[0].page
 	}
 	e := &extent{parts: new(slices.Clone(w.parts))}
-	if old != nil && e.storedBytes() < len(w.parts)*pageBytesMax/4 { // the values have shrunk, but each part takes memory
+	if old != nil && e.isFragmented() {
 		clear(w.parts)
 		return w.write(to, nil, old.appendCells(nil, cells, &w.buffer))
 	}
 	return e
 }
+
+// replacePart returns an extent in which cells are all the entries of old's part i. They are more by added, and at least
+// one can spill. It returns nil if the Scratch refuses a page, or if the whole leaf should be rewritten.
+func (w *leafWriter) replacePart(to *Spill, old *extent, i int, cells []cell, added int) *extent {
+	w.to = to
+	w.parts = append(w.parts[:0], (*old.parts)[:i]...)
+	defer func() { clear(w.parts) }()
+	replaced := part{before: old.part(i).before}
+	if i > 0 {
+		replaced.first = cells[0].key()
+	}
+	w.rewrite(replaced, cells)
+	for _, later := range (*old.parts)[i+1:] {
+		later.before += added
+		w.parts = append(w.parts, later)
+	}
+	e := &extent{parts: new(slices.Clone(w.parts))}
+	if w.refused() || e.isFragmented() {
+		return nil
+	}
+	return e
+}
+
+func (w *leafWriter) refused() bool {
+	return slices.ContainsFunc(w.parts, func(p part) bool { return p.page == nil })
+}
+
+// isFragmented reports whether a leaf's pages have shrunk so much that its parts take too much memory.
+func (e *extent) isFragmented() bool { return e.storedBytes() < e.partCount()*pageBytesMax/4 }
 
 // rewrite adds one or more parts with the entries of old, whose page may be nil, and those of its overlay.
 func (w *leafWriter) rewrite(old part, overlay []cell) {

@@ -442,3 +442,80 @@ func TestKeysOfSmallMapsSpill(t *testing.T) {
 		t.Errorf("%d bytes are warm, with room for %d", warm, room)
 	}
 }
+
+// newColdList returns a store whose object has texts of 1 KB at the multiples of step, all cold.
+func newColdList(texts, step int) (*Store, *Table, *watchedScratch) {
+	s, object, scratch := newSpillingStore(1)
+	commitAndSpill(s, func() {
+		for i := 1; i <= texts; i++ {
+			must(object.SetIndex(i*step, textOf(i, 1000)))
+		}
+	})
+	finishRound(s)
+	scratch.read, scratch.written = 0, 0
+	return s, object, scratch
+}
+
+func TestScatteredIndexesCostFewPages(t *testing.T) {
+	const texts, edits = 1000, 50
+	s, object, scratch := newColdList(texts, 2)
+	for _, edit := range []struct {
+		offset int
+		value  lua.LValue
+	}{{0, lua.LNil}, {1, textOf(0, 1000)}} {
+		scratch.written = 0
+		for i := 1; i <= edits; i++ {
+			commitAndSpill(s, func() { must(object.SetIndex(2*(i*37%texts)+edit.offset, edit.value)) })
+			finishRound(s)
+		}
+		if each := scratch.written / edits; each > 2*pageBytesMax {
+			t.Errorf("an edit at offset %d writes %d bytes", edit.offset, each)
+		}
+	}
+}
+
+// A leaf whose pages are edited reads like one that was never cold, also through an older version.
+func TestEditedPagesMatchAWarmTable(t *testing.T) {
+	const indexes = 300
+	describe := func(view *Version, in *Table) string {
+		text := fmt.Sprintln(in.Len(view), in.Count(view))
+		c := in.at(view)
+		for i := 1; i <= indexes; i++ {
+			value, _ := in.GetIndex(view, i).(lua.LString)
+			text += fmt.Sprintln(len(value), c.countBefore(indexKey(i), true), c.nth(i%c.count()), c.floor(i), c.ceiling(c.len()+i))
+		}
+		return text
+	}
+	warm, warmObject := newObjectStore()
+	warm.Begin()
+	for i := 1; i <= indexes; i++ {
+		must(warmObject.SetIndex(i, textOf(i, 1000)))
+	}
+	must(warm.Commit())
+	cold, coldObject, _ := newColdList(indexes, 1)
+	random := rand.New(rand.NewPCG(1, 1))
+	for round := range 60 {
+		version, before := cold.Publish(), describe(nil, warmObject)
+		warm.Begin()
+		cold.Begin()
+		for range 10 {
+			i, value := 1+random.IntN(indexes), lua.LValue(lua.LNil)
+			if random.IntN(2) == 0 {
+				value = textOf(i, random.IntN(coldEntryMax*5/4))
+			}
+			must(warmObject.SetIndex(i, value))
+			must(coldObject.SetIndex(i, value))
+		}
+		for _, s := range []*Store{warm, cold} {
+			if round%3 == 0 {
+				s.Rollback()
+			} else {
+				must(s.Commit())
+			}
+		}
+		if describe(nil, coldObject) != describe(nil, warmObject) || cold.Digest() != warm.Digest() || describe(version, coldObject) != before {
+			t.Fatalf("the tables differ in round %d", round)
+		}
+		version.Release()
+	}
+}

@@ -151,12 +151,7 @@ func (s *Store) spillLeaf(epoch uint64, old *extent, cells []cell) (e *extent, o
 	}
 	sp.left -= bytes
 	s.retain(epoch, coldNodeBytes+bytes)
-	for _, it := range cells {
-		if !canSpill(it.key(), it.val.value()) {
-			overlay = insertAt(overlay, len(overlay), it)
-		}
-	}
-	return e, overlay
+	return e, unspillable(cells)
 }
 
 // freeze returns the leaf that replaces n.
@@ -180,10 +175,6 @@ func (s *Store) freezeInts(n *intNode) *intNode {
 		return n
 	}
 	leaf := &intNode{epoch: s.epoch, first: n.first, count: n.count, cold: e, settled: true}
-	if len(overlay) > 0 {
-		held := intLeafOf(overlay)
-		held.storeKeys()
-		leaf.keys, leaf.vals = held.keys, held.vals
-	}
+	leaf.setOverlay(overlay)
 	return leaf
 }
