@@ -519,3 +519,19 @@ func TestEditedPagesMatchAWarmTable(t *testing.T) {
 		version.Release()
 	}
 }
+
+// The error for a table in two places names both, without searching the pages of a large table.
+func TestPathOfAnErrorReadsNoPages(t *testing.T) {
+	const texts = 1000
+	s, object, scratch := newColdList(texts, 1)
+	s.Begin()
+	twice := s.NewTable(0, 0)
+	for _, k := range []lua.LValue{lua.LNumber(texts + 5), lua.LNumber(-1), lua.LNumber(texts + 1)} {
+		must(object.Set(k, twice))
+	}
+	scratch.read = 0
+	err := s.Commit()
+	if err == nil || !strings.Contains(err.Error(), "[1001] and ") || !strings.Contains(err.Error(), "[-1];") || scratch.read > 0 {
+		t.Errorf("after reading %d bytes: %v", scratch.read, err)
+	}
+}
