@@ -2,6 +2,7 @@ package luafsm
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"strings"
 	"testing"
@@ -106,6 +107,34 @@ data.other = o`)
 				r.expect("a dry run on "+name+": "+chunk, show(predicted), show(results[0]))
 			}
 		}
+	}
+}
+
+// Shifting a cold list rewrites it, so a spilled state charges for its records' bytes. All replicas charge alike, and a dry
+// run has the same result.
+func TestSpilledStateChargesForShifts(t *testing.T) {
+	const (
+		push   = `for i = 1, 100 do table.insert(data.other, {id = i, notes = {("x"):rep(1000)}}) end`
+		rotate = `data.other[50].notes[2] = "changed" for i = 1, ... do table.insert(data.other, table.remove(data.other, 1)) end`
+	)
+	var first string
+	for _, o := range []Options{{}, spillingOptions()} {
+		r := newSpillingRig(t, o, textsScript("", ""))
+		r.set("deploy_instructions", 20_000)
+		r.mustExec(push)
+		r.expect("a state that fits", r.exec(rotate, 20), "")
+		r.addTexts(1000)
+		var got string
+		for n, want := range []string{"", errInstructions.text} {
+			times := 5 + 15*n
+			_, predicted, _ := command.DecodeDryRun(r.query(command.AppendExecQuery(nil, command.ExecDryRun, rotate, args(times))).Values)
+			results, charges := r.applyCharged(command.AppendExec(nil, rotate, args(times)))
+			r.expectPart("a spilled state", show(results[0]), want)
+			r.expect("a dry run", show(predicted), show(results[0]))
+			got += fmt.Sprint(show(results[0]), charges)
+		}
+		first = cmp.Or(first, got)
+		r.expect("a cold replica", got, first)
 	}
 }
 

@@ -535,3 +535,21 @@ func TestPathOfAnErrorReadsNoPages(t *testing.T) {
 		t.Errorf("after reading %d bytes: %v", scratch.read, err)
 	}
 }
+
+// A shift that its caller can't afford is refused before the whole list has been read.
+func TestCostOfAColdShift(t *testing.T) {
+	const texts = 1000
+	s, object, scratch := newColdList(texts, 1)
+	s.Begin()
+	s.Reach, s.Copied = func(int) {}, func(int) bool { return true }
+	if cost := object.Rehash(1, 10_000); cost <= 10_000 || scratch.read > pageBytesMax {
+		t.Errorf("the cost is %d, after reading %d bytes", cost, scratch.read)
+	}
+	cycle := s.NewTable(0, 0)
+	must(cycle.SetString("self", cycle))
+	must(object.SetIndex(texts+1, cycle))
+	want := uint64(coldShiftFactor * (2*rehashBytes + 1000 + coldEntryMax))
+	if cost := object.Rehash(texts, 1<<20); cost != want {
+		t.Errorf("a text and a cycle cost %d, want %d", cost, want)
+	}
+}

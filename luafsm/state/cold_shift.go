@@ -1,0 +1,40 @@
+package state
+
+import lua "github.com/yuin/gopher-lua"
+
+// An Insert or Remove reads and rewrites every page behind its position. While Store.Copied is set, it is charged as if
+// all those values were cold. These numbers are part of the machine version.
+const (
+	// coldShiftFactor is the cost of shifting a cold byte, in bytes hashed.
+	coldShiftFactor = 4
+	// Each entry of a shifted table counts shiftedEntryBytes besides its strings.
+	shiftedEntryBytes = 16
+)
+
+// coldShiftCost is Rehash for a list that may be cold. It reads no more than most pays for.
+func (t *Table) coldShiftCost(pos int, most uint64) (cost uint64) {
+	c, view := t.at(nil), t.Store().currentView()
+	for i := max(pos, 1); i <= c.len() && cost <= most; i++ {
+		cost += coldShiftFactor * uint64(rehashBytes+shiftedBytes(c.index(i), view, coldEntryMax))
+	}
+	return cost
+}
+
+// shiftedBytes returns the length of a string, or about that of a table. It counts a table only up to most, since a
+// larger one lies in no page, and a call may have made a cycle.
+func shiftedBytes(v lua.LValue, view *Version, most int) (bytes int) {
+	t, isTable := readableTable(view, v)
+	if !isTable {
+		text, _ := v.(lua.LString)
+		return len(text)
+	}
+	t.Peek(view, func(k, v lua.LValue) bool {
+		name, _ := k.(lua.LString)
+		bytes += shiftedEntryBytes + len(name)
+		if bytes < most {
+			bytes += shiftedBytes(v, view, most-bytes)
+		}
+		return bytes < most
+	})
+	return min(bytes, most)
+}
