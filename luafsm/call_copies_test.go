@@ -209,3 +209,39 @@ func TestStagedIndexCountsCopies(t *testing.T) {
 	r.mustExec(`data.other, data.rows = data.rows, data.other`)
 	r.mustRefuse(deploy, "than a new index can follow")
 }
+
+// So it does for the rows that a call shifts, which the call itself doesn't reach.
+func TestStagedIndexCountsShiftedRows(t *testing.T) {
+	defer func(was int) { buildSteps = was }(buildSteps)
+	buildSteps = 1000
+	r := newSpillingRig(t, spillingOptions(), textsScript("", ""))
+	for range 3 {
+		r.mustExec(`for i = 1, 100 do table.insert(data.other, {id = i, text = ("x"):rep(1000)}) end`)
+	}
+	r.addTexts(1000)
+	deploy := command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "data.lua", Source: textsScript(`indexes = {other = {by_id = {"id"}}}`, "")}})
+	r.buildFor(deploy)
+	r.mustExec(`table.remove(data.other, 1)`)
+	r.mustRefuse(deploy, "than a new index can follow")
+}
+
+// A build holds a copy of each item of an indexed list. In a spilled state, those count towards the size of a row.
+func TestBuildCountsCopiesOfItems(t *testing.T) {
+	defer func(was int) { buildSteps = was }(buildSteps)
+	buildSteps = 1000
+	deploy := command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "data.lua", Source: textsScript(`indexes = {other = {by_id = {"items[].id"}}}`, "")}})
+	for _, spilled := range []bool{false, true} {
+		r := newSpillingRig(t, spillingOptions(), textsScript("", ""))
+		r.mustExec(`data.other.row = {items = {}}`)
+		for range 4 {
+			r.mustExec(`for i = 1, 100 do table.insert(data.other.row.items, {id = i, text = ("x"):rep(1000)}) end`)
+		}
+		if spilled {
+			r.addTexts(1000)
+			r.mustRefuse(deploy, "too large for an index")
+		} else {
+			r.buildFor(deploy)
+			r.mustApply(deploy)
+		}
+	}
+}

@@ -7,22 +7,25 @@ import lua "github.com/yuin/gopher-lua"
 const (
 	// coldShiftFactor is the cost of shifting a cold byte, in bytes hashed.
 	coldShiftFactor = 4
-	// Each entry of a shifted table counts shiftedEntryBytes besides its strings.
-	shiftedEntryBytes = 16
+	// Each entry of a table counts coldEntryBytes besides its strings.
+	coldEntryBytes = 16
 )
 
 // coldShiftCost is Rehash for a list that may be cold. It reads no more than most pays for.
 func (t *Table) coldShiftCost(pos int, most uint64) (cost uint64) {
 	c, view := t.at(nil), t.Store().currentView()
 	for i := max(pos, 1); i <= c.len() && cost <= most; i++ {
-		cost += coldShiftFactor * uint64(rehashBytes+shiftedBytes(c.index(i), view, coldEntryMax))
+		cost += coldShiftFactor * uint64(rehashBytes+coldBytes(c.index(i), view, coldEntryMax))
 	}
 	return cost
 }
 
-// shiftedBytes returns the length of a string, or about that of a table. It counts a table only up to most, since a
+// CopyBytes returns about the memory that the writer's handle for t holds if t is cold. It depends on t's content alone.
+func (t *Table) CopyBytes() int { return coldBytes(t, nil, coldEntryMax) }
+
+// coldBytes returns the length of a string, or about that of a table. It counts a table only up to most, since a
 // larger one lies in no page, and a call may have made a cycle.
-func shiftedBytes(v lua.LValue, view *Version, most int) (bytes int) {
+func coldBytes(v lua.LValue, view *Version, most int) (bytes int) {
 	t, isTable := readableTable(view, v)
 	if !isTable {
 		text, _ := v.(lua.LString)
@@ -30,9 +33,9 @@ func shiftedBytes(v lua.LValue, view *Version, most int) (bytes int) {
 	}
 	t.Peek(view, func(k, v lua.LValue) bool {
 		name, _ := k.(lua.LString)
-		bytes += shiftedEntryBytes + len(name)
+		bytes += coldEntryBytes + len(name)
 		if bytes < most {
-			bytes += shiftedBytes(v, view, most-bytes)
+			bytes += coldBytes(v, view, most-bytes)
 		}
 		return bytes < most
 	})
