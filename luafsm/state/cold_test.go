@@ -553,3 +553,32 @@ func TestCostOfAColdShift(t *testing.T) {
 		t.Errorf("a text and a cycle cost %d, want %d", cost, want)
 	}
 }
+
+// Once the data fits its room again, its calls pay nothing for cold pages. So what they thaw must stay warm, until the
+// data outgrows the room once more.
+func TestShrunkenStateSpillsNoMore(t *testing.T) {
+	const room, texts = 512 << 10, 1000
+	s, list, scratch := newSpillingStore(room)
+	resize := func(length int) {
+		for list.Len(nil) < length {
+			commitAndSpill(s, func() { must(list.SetIndex(list.Len(nil)+1, textOf(0, 1000))) })
+		}
+		for list.Len(nil) > length {
+			commitAndSpill(s, func() { must(list.SetIndex(list.Len(nil), lua.LNil)) })
+		}
+	}
+	resize(texts)
+	resize(texts / 3)
+	finishRound(s)
+	scratch.written = 0
+	for range 3 {
+		commitAndSpill(s, func() { must(list.Insert(1, lua.LTrue)) })
+	}
+	if scratch.written > 0 {
+		t.Errorf("shifting a list that fits writes %d bytes", scratch.written)
+	}
+	resize(texts)
+	if warm := warmBytes(list); warm > room/4 {
+		t.Errorf("after growing again, %d bytes are warm, with room for %d", warm, room)
+	}
+}
