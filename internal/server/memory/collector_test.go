@@ -37,6 +37,20 @@ func TestHeadroomShrinksAsTheHeapGrows(t *testing.T) {
 	}
 }
 
+func TestRelaxedGrowthIsBounded(t *testing.T) {
+	const mib = 1 << 20
+	if Available() < relaxedShare*relaxedGrowth {
+		t.Skip("skipped: the memory is not plentiful")
+	}
+	c := &Collector{floor: heapFloor}
+	c.Relax()
+	for live, want := range map[int64]int{8 * mib: 700, 256 * mib: 100, 512 * mib: 50, 1024 * mib: headroomPercent} {
+		if got := gcPercent(live, c.goal(live)); got != want {
+			t.Errorf("%d live bytes: GOGC %d, want %d", live, got, want)
+		}
+	}
+}
+
 func TestRaisedFloorLeavesLargeHeapsAlone(t *testing.T) {
 	const mib = 1 << 20
 	c := &Collector{floor: commandFloor, mayDouble: true}
