@@ -129,6 +129,14 @@ func TestFullScratchFileRefusesOnlyGrowth(t *testing.T) {
 		if client.CodeOf(err) != client.CodeBudget || rows < textsPerRoom || rows > 2*textsPerRoom {
 			t.Fatalf("the state grows to %d rows, and then gives %v", rows, err)
 		}
+		settled := 0 // the length of the log when the node had last started up
+		checkNoRefusal := func() {
+			t.Helper()
+			if since := log.String()[settled:]; strings.Contains(since, "writes are refused") {
+				t.Fatalf("the node has refused all writes for a time:\n%s", since)
+			}
+		}
+		checkNoRefusal()
 		for _, restart := range effort.Pick([]string{"replay"}, []string{"none", "replay", "snapshot"}, []string{"none", "replay", "snapshot"}) {
 			if restart == "snapshot" {
 				_, err := cl.Snapshot(t.Context())
@@ -140,7 +148,8 @@ func TestFullScratchFileRefusesOnlyGrowth(t *testing.T) {
 				await(t, n)
 				cl = dial(t, n)
 			}
-			time.Sleep(3 * time.Second)
+			time.Sleep(3 * time.Second) // a replay outruns the collector, which has now freed its pages
+			settled = len(log.String())
 			if _, err := forTexts(t, cl, "add", rows, rows+textsPerRoom); client.CodeOf(err) != client.CodeBudget || !hasAlarm(n, wire.AlarmScratchLow) {
 				t.Fatalf("restart %s: growth gives %v; alarm: %v", restart, err, hasAlarm(n, wire.AlarmScratchLow))
 			}
@@ -149,6 +158,7 @@ func TestFullScratchFileRefusesOnlyGrowth(t *testing.T) {
 			mustForTexts(t, cl, "delete", rows-textsPerCall, rows)
 			rows -= textsPerCall
 			checkText(t, cl, 12)
+			checkNoRefusal()
 		}
 		mustForTexts(t, cl, "delete", textsPerCall, rows)
 		time.Sleep(time.Second)
@@ -157,9 +167,7 @@ func TestFullScratchFileRefusesOnlyGrowth(t *testing.T) {
 			onLoop(n, func(l *loop) { held = l.replica.Applied().Usage.Held })
 			return !held && !hasAlarm(n, wire.AlarmScratchLow)
 		})
-		if strings.Contains(log.String(), "writes are refused") {
-			t.Errorf("the node has refused all writes for a time:\n%s", log.String())
-		}
+		checkNoRefusal()
 	})
 }
 
