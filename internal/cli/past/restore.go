@@ -38,7 +38,12 @@ type RestorePoint struct {
 func PrepareRestore(ctx context.Context, r RestoreRequest, o *restore.Options) (point RestorePoint, err error) {
 	point.Remove = func() {}
 	chosen := false
-	err = repl.Interruptible(ctx, func(ctx context.Context) error {
+	err = repl.Interruptible(ctx, func(ctx context.Context) (err error) {
+		defer func() {
+			if errors.Is(err, context.Canceled) {
+				err = clierr.ErrInterrupted
+			}
+		}()
 		d, err := backupfile.OpenDestination(ctx, r.Source, r.Reading)
 		if err != nil {
 			return err

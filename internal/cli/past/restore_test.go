@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/internal/cli/backupfile"
+	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/server/backup"
 	"github.com/syncsh/syncsh/internal/server/backup/backuptest"
@@ -481,5 +482,24 @@ func TestFailedDownloadIsNoDamage(t *testing.T) {
 	expectRefusal(t, "s3://backups/shop", "", "but the listing says")
 	if v, err := Verify(t.Context(), "s3://backups/shop", nil); err == nil || errors.Is(err, persist.ErrDamage) {
 		t.Errorf("verify: %v, %v; want an error about the download", v, err)
+	}
+}
+
+func TestInterruptedRestoreBlamesNoBackup(t *testing.T) {
+	s := newSite(t)
+	s.uploadOrder()
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	p, err := Open(ctx, s.dir, nil)
+	noError(t, err)
+	defer p.Close()
+	cancel()
+	_, err = p.At(ctx, s.Index())
+	if !errors.Is(err, context.Canceled) || strings.Contains(err.Error(), "does not go back") || len(p.Doubts) > 0 {
+		t.Errorf("an interrupted replay returned %v, with the doubts %v", err, p.Doubts)
+	}
+	request := RestoreRequest{Reading: backupfile.Reading{TempDirs: []string{t.TempDir()}}, Source: s.dir}
+	if _, err := PrepareRestore(ctx, request, &restore.Options{}); !errors.Is(err, clierr.ErrInterrupted) {
+		t.Errorf("an interrupted restore returned %v", err)
 	}
 }
