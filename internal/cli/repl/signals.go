@@ -82,6 +82,23 @@ func Interruptible(ctx context.Context, f func(ctx context.Context) error) error
 	return err
 }
 
+// CleanUpOnSignal makes Ctrl-C, SIGTERM and SIGHUP call cleanUp before they end the process, until stop is called.
+// It is for work that can't be cancelled.
+func CleanUpOnSignal(cleanUp func()) (stop func()) {
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, append(endSignals(), os.Interrupt)...)
+	go func() {
+		if s, ok := <-signals; ok {
+			cleanUp()
+			os.Exit(signalExit(s).Code)
+		}
+	}()
+	return func() {
+		signal.Stop(signals)
+		close(signals)
+	}
+}
+
 // saveTerminal returns a function that restores the current terminal mode. The function
 // does nothing if standard input is not a terminal.
 func saveTerminal() (restore func()) {
