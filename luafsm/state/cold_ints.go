@@ -130,7 +130,8 @@ func (s *Store) overwriteOrThawInts(n *intNode, i int, v lua.LValue) (old lua.LV
 
 // removeOrThawInts removes i from the writable, cold leaf n, and returns its value. Or it thaws n, and returns nil.
 func (s *Store) removeOrThawInts(n *intNode, i int) lua.LValue {
-	if old := n.getCold(i); s.editPart(n, i, nil) {
+	old := n.getCold(i)
+	if s.editPart(n, i, nil) {
 		return old
 	}
 	s.thawInts(n)
