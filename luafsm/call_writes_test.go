@@ -38,7 +38,7 @@ func newFullRig(t *testing.T, version, mebibytes int) *rig {
 	}
 	r.mustDeploy("data.lua", countingScript("", ""))
 	r.mustDeploy("ballast.lua", `object "ballast"`)
-	r.mustExec(fmt.Sprintf(`local s = ("x"):rep(2^20) for i = 0, %d do ballast[i] = s end`, mebibytes/4))
+	r.mustExec(fmt.Sprintf(`local s = ("x"):rep(2000) for i = 1, %d do ballast[i] = s end`, mebibytes<<20/4/2000))
 	r.set(command.DerivedQuota, float64(mebibytes<<20/4))
 	return r
 }
@@ -116,7 +116,9 @@ func TestValuesShareTheWriteLimit(t *testing.T) {
 // An undo can't be split, so it may write more than another chunk, though not without a bound.
 func TestUndoHasItsOwnLimit(t *testing.T) {
 	effort.Long(t)
-	r := newFullRig(t, MachineVersion, 128)
+	r := newFullRig(t, 15, 128) // only an upgrade keeps a call_bytes above the maximum
+	r.mustApply(command.AppendUpgrade(nil, MachineVersion))
+	r.set("message_bytes", 32<<20)
 	restore := func(source string, records int) string {
 		rows := append([]byte{0xdd, 0, byte(records >> 16), byte(records >> 8), byte(records)}, strings.Repeat("\x80", records)...)
 		return r.exec(source, 0, int(r.m.Index()), 2, args(-1, 1, false, 2, "rows", rows), args())

@@ -203,7 +203,8 @@ function G.replicated:many() for _ = 1, 1000 do after(1, "job") end end`)
 		r.call("g", "many")
 	}
 	r.fillQuota()
-	r.m.limits.quota.Derived = 1
+	r.m.limits.quota.Derived = 1 // gives the smallest shares
+	r.m.limits.quota.Default = r.m.limits.quota.Chosen
 	r.fireAll()
 	if over, limit := -r.m.meter.room(), int64(r.m.limits.failedBytes())+2000; over > limit || r.m.store.Section(sectionFailed).Count(nil) == 0 {
 		t.Errorf("the state is %d bytes over its quota, at most %d; %s", over, limit, r.timerCounts())
