@@ -116,6 +116,9 @@ func TestOneShot(t *testing.T) {
 				return answerStatus(b, r, &NodeStatus{Machine: machineVersion, Applied: 40})
 			case r.Op == wire.OpQuery:
 				seen = append(seen, "describe")
+				if r.TimeoutMs != millis(wiretest.Patience) { // a node that is catching up may need all of it
+					t.Errorf("the description has a timeout of %d ms, want the client's", r.TimeoutMs)
+				}
 				return answerCode(b, r, CodeDenied, "no")
 			case h.Kind == command.Open:
 				seen = append(seen, fmt.Sprintf("open(%d)", h.Serial))

@@ -24,9 +24,10 @@ type prefetch struct {
 
 // appendPrefetch appends the requests that are sent with the hello. startPrefetch must
 // register them in the same order.
-func appendPrefetch(b []byte) []byte {
+func appendPrefetch(b []byte, timeout time.Duration) []byte {
 	for id, r := range []wire.Request{{Op: wire.OpStatus}, {Op: wire.OpQuery, Payload: prefetchQuery}} {
 		r.ID, r.Mode = uint64(id), Stale
+		r.TimeoutMs = millis(timeout)
 		var mark int
 		b, mark = wire.BeginFrame(b)
 		b = wire.EndFrame(wire.AppendRequest(b, r), mark)
