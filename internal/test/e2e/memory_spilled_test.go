@@ -40,11 +40,11 @@ type spilledPhase struct {
 
 var spilledPhases = []spilledPhase{
 	{"spilled_texts", false, spilledTexts, (*spilledStress).runLargeCalls},
-	{"spilled_transfer", false, spilledTexts, (*spilledStress).transferUnderLoad},
+	{"spilled_transfer", true, spilledTexts, (*spilledStress).transferUnderLoad},
 	{"spilled_overload", true, spilledTexts, (*spilledStress).overloadHolders},
-	{"spilled_pinning", false, spilledTexts, (*spilledStress).tradeForLongStrings},
+	{"spilled_pinning", true, spilledTexts, (*spilledStress).tradeForLongStrings},
 	{"spilled_shrunken", false, spilledTexts, (*spilledStress).shrinkAndKeepCopies},
-	{"spilled_keys", false, spilledLongKeys, (*spilledStress).runLargeCalls},
+	{"spilled_keys", true, spilledLongKeys, (*spilledStress).runLargeCalls},
 	{"spilled_records", true, spilledRecords, (*spilledStress).runLargeCalls},
 	{"spilled_tables", true, spilledRecords, (*spilledStress).changeWholeTable},
 	{"spilled_small", true, spilledSmallRecords, (*spilledStress).runLargeCalls},
