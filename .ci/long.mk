@@ -75,7 +75,7 @@ ARCH_DIR      := bin/arch
 ARCH_LIB_RUN  := ^Test(Golden|.*Math|.*Number|.*Format|.*Pattern|.*JSON|.*Table|.*String)
 NEWEST_GO     ?= go$(shell $(GO) list -m -f '{{.Version}}' go@latest)
 
-arch-go: ## the machine built with the newest Go, which is downloaded, or with NEWEST_GO=go1.27.0, compared with this one
+arch-go: ## the machine built with the newest Go, which is downloaded, or with NEWEST_GO=go1.N.0, compared with this one
 	@$(call positive,ARCH_PROGRAMS)
 	@mkdir -p $(ARCH_DIR)
 	@$(GO) test -c -o $(ARCH_DIR)/machine.test ./luafsm

@@ -78,6 +78,7 @@ func commandReference(root *cobra.Command) string {
 			flags.AddFlag(call.Flags().Lookup(name))
 		}
 		shared.AddFlagSet(flags)
+		plainSwitches(flags)
 		fmt.Fprintf(&b, "\n### %s\n\n```text\n%s```\n", group.title, flags.FlagUsages())
 	}
 	for _, note := range sharedNotes {
@@ -120,6 +121,7 @@ func writeHelp(b *strings.Builder, cmd *cobra.Command, shared *pflag.FlagSet) {
 		parts = append(parts, "Examples:\n"+cmd.Example)
 	}
 	if own.HasFlags() {
+		plainSwitches(own)
 		parts = append(parts, "Flags:\n"+strings.TrimSuffix(own.FlagUsages(), "\n"))
 	}
 	fmt.Fprintf(b, "\n## %s\n\n```text\n%s\n```\n", cmd.CommandPath(), strings.Join(parts, "\n\n"))

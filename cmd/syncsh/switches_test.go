@@ -36,3 +36,20 @@ func TestSDKsKnowTheSwitchesOfANode(t *testing.T) {
 		}
 	}
 }
+
+func TestHelpListsSwitchesByName(t *testing.T) {
+	for _, args := range [][]string{{"call", "--help"}, {"help", "call"}} {
+		var help strings.Builder
+		root := newRoot()
+		root.SetOut(&help)
+		root.SetArgs(args)
+		if err := root.Execute(); err != nil {
+			t.Fatal(err)
+		}
+		for _, want := range []string{"--json  ", "--help  "} {
+			if !strings.Contains(help.String(), want) {
+				t.Errorf("syncsh %s printed no %q:\n%s", strings.Join(args, " "), want, &help)
+			}
+		}
+	}
+}

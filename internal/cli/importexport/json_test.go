@@ -69,7 +69,7 @@ func TestAdviceForSeparators(t *testing.T) {
 func TestTruncatedJSONArray(t *testing.T) {
 	const file = `[{"a":[1]}, {"a":"x"} ]`
 	for size := 1; size < len(file); size++ {
-		if got := readRows(strings.NewReader(file[:size]), Options{}); !strings.HasSuffix(got, "unexpected end of input") {
+		if got := readRows(strings.NewReader(file[:size]), Options{}); !strings.Contains(got, "invalid JSON: unexpected end of") {
 			t.Errorf("%s: got %s, want an error about its end", file[:size], got)
 		}
 	}
