@@ -29,7 +29,7 @@ jobs:
     runs-on: ubuntu-24.04
     # .ci/run installs Debian's packages. Ubuntu's chromium is a snap, which the tests can't drive.
     container:
-      image: golang:1.26-bookworm
+      image: golang:1.27-bookworm
       options: --init --shm-size 1g
     timeout-minutes: 60
     steps:
@@ -41,7 +41,7 @@ jobs:
         run: git config --global --add safe.directory '*'
       - uses: actions/setup-node@v4
         with:
-          node-version: 22
+          node-version: 26
       - uses: mamba-org/setup-micromamba@v2
         with:
           init-shell: none

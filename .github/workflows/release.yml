@@ -25,11 +25,11 @@ jobs:
       - uses: actions/setup-go@v5
         with:
           # The latest patch release, as in ci.yml. go.mod would select the first.
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
       - uses: actions/setup-node@v4
         with:
-          node-version: 22
+          node-version: 26
       - name: Check that the tag matches the release number
         run: grep -Fx "const release = \"${GITHUB_REF_NAME#v}\"" cmd/syncsh/version.go
       - run: make dist

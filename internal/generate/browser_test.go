@@ -23,7 +23,7 @@ globalThis.fetch = (url, options) => new Promise((_, reject) => {
   options.signal.addEventListener("abort", () => reject(options.signal.reason));
 });
 let clock = 0;
-Object.defineProperty(performance, "now", { value: () => clock }); // it is read-only in Node.js 18
+performance.now = () => clock;
 function subscribe() {
   const request = nextRequest();
   cluster.live("o", "m").catch((e) => { console.log(e.message); process.exit(); });

@@ -84,9 +84,8 @@ func (c *cluster) writeClients(name string, scripts ...string) (dir string, comm
 	return dir, c.compileClients(dir, name)
 }
 
-// nativeTSC is the compiler of TypeScript 7, within nodeModulesDir. It is ten times as fast as that
-// of TypeScript 5, which the tests of the manual and of internal/generate use.
-const nativeTSC = "typescript7/bin/tsc"
+// tscPath is TypeScript's compiler, within nodeModulesDir.
+const tscPath = ".bin/tsc"
 
 // compileClients compiles the TypeScript version of the named program in dir. It returns the
 // commands that run the TypeScript and Python versions.
@@ -99,7 +98,7 @@ func (c *cluster) compileClients(dir, name string) [][]string {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	tsc := exec.Command(filepath.Join(packages, nativeTSC), name+".ts", "--strict", "--target", "es2022", "--lib", "es2022", "--module", "nodenext",
+	tsc := exec.Command(filepath.Join(packages, tscPath), name+".ts", "--strict", "--target", "es2022", "--lib", "es2022", "--module", "nodenext",
 		"--types", "node", "--typeRoots", filepath.Join(packages, "@types"), "--noUncheckedIndexedAccess", "--exactOptionalPropertyTypes",
 		"--noImplicitReturns", "--noImplicitOverride", "--noPropertyAccessFromIndexSignature", "--noUnusedLocals", "--noUnusedParameters",
 		"--verbatimModuleSyntax", "--isolatedModules", "--erasableSyntaxOnly", "--skipLibCheck")
@@ -124,7 +123,7 @@ func copyFile(t *testing.T, from, to string) {
 // needClients skips the test if a tool needed to run the clients is missing.
 func needClients(t *testing.T) {
 	t.Helper()
-	for _, name := range []string{"node", "python3", filepath.Join(nodeModulesDir, nativeTSC)} {
+	for _, name := range []string{"node", "python3", filepath.Join(nodeModulesDir, tscPath)} {
 		if _, err := exec.LookPath(name); err != nil {
 			t.Skipf("needs node, python3 and 'npm ci --prefix .ci': no %s", filepath.Base(name))
 		}

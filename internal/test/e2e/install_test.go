@@ -201,7 +201,7 @@ func testNPMPackage(t *testing.T) {
 	outputIn(t, dir, "npm", "install", "--offline", "--no-audit", artifact(t, "syncsh-*.tgz"))
 	requireFiles(t, dir, "node_modules/syncsh/LICENSE")
 	writePackagePrograms(t, dir)
-	outputIn(t, dir, filepath.Join(tools, ".bin/tsc"), "--strict", "--target", "es2022", "--module", "nodenext",
+	outputIn(t, dir, filepath.Join(tools, tscPath), "--strict", "--target", "es2022", "--module", "nodenext",
 		"--types", "node", "--typeRoots", filepath.Join(tools, "@types"), "app.ts", "page.ts")
 	if out := outputIn(t, dir, "node", "app.js"); out != "ok" {
 		t.Errorf("app.js printed %q", out)
@@ -209,8 +209,8 @@ func testNPMPackage(t *testing.T) {
 	checkPageBundle(t, dir)
 
 	outputIn(t, dir, filepath.Join(tools, ".bin/jest"), "--no-cache", "app.test.cjs")
-	// ts-jest compiles to CommonJS, with a module resolution that ignores the manifest's exports.
-	outputIn(t, dir, filepath.Join(tools, ".bin/tsc"), "--strict", "--target", "es2022", "--module", "commonjs", "--noEmit", "objects.ts")
+	// ts-jest compiles to CommonJS with TypeScript 5, and with a module resolution that ignores the manifest's exports.
+	outputIn(t, dir, filepath.Join(tools, "typescript/bin/tsc"), "--strict", "--target", "es2022", "--module", "commonjs", "--noEmit", "objects.ts")
 }
 
 // artifact returns the path of the release file, built by "make dist", whose name matches the glob

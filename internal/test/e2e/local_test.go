@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 )
@@ -35,17 +34,6 @@ func TestClientsSharedHold(t *testing.T) {
 	runLocalPrograms(t, "sharedhold", "../../../scripts/lock.lua", "queue")
 }
 
-// hasLocalNode reports whether LocalNode works with the command python3 or node. It requires Node.js 20.16.
-func hasLocalNode(t *testing.T, command string) bool {
-	t.Helper()
-	if command != "node" {
-		return true
-	}
-	out, err := exec.Command(command, "-p", "typeof process.getBuiltinModule").Output()
-	noError(t, err)
-	return string(out) != "undefined\n"
-}
-
 // runLocalPrograms runs the Python and TypeScript versions of the named test program, with clients
 // generated from the given scripts. Each version starts its own node. It must print "ok" and leave
 // no temporary files behind.
@@ -57,9 +45,6 @@ func runLocalPrograms(t *testing.T, name string, scripts ...string) {
 		copyFile(t, "testdata/clients/"+script, filepath.Join(dir, script))
 	}
 	for _, command := range commands {
-		if !hasLocalNode(t, command[0]) {
-			continue
-		}
 		temp := t.TempDir()
 		p := c.startProgram(dir, command, "PATH="+filepath.Dir(binary)+string(os.PathListSeparator)+os.Getenv("PATH"), "TMPDIR="+temp)
 		if got := p.readLine(); got != "ok" {

@@ -32,7 +32,7 @@ func linkPackages(t *testing.T, dir string) {
 
 	tools, err := filepath.Abs(nodeModulesDir)
 	check(err)
-	if !exists(filepath.Join(tools, nativeTSC)) {
+	if !exists(filepath.Join(tools, tscPath)) {
 		return
 	}
 	npm, err := packaging.NPM(version)
@@ -44,7 +44,7 @@ func linkPackages(t *testing.T, dir string) {
 	for _, e := range entries {
 		check(os.Symlink(filepath.Join(tools, e.Name()), filepath.Join(dir, "node_modules", e.Name())))
 	}
-	outputIn(t, project, filepath.Join(tools, nativeTSC))
+	outputIn(t, project, filepath.Join(tools, tscPath))
 }
 
 // outputIn runs a command in dir, with the binary under test on its PATH, and returns all its output.

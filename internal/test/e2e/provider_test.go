@@ -116,7 +116,7 @@ func TestGatewayWithProvider(t *testing.T) {
 	balancer.Start()
 
 	c.syncsh("generate", "ts", "--runtime", "import", "notes", "-o", filepath.Join(dir, "objects.ts"), "-c", c.connect())
-	outputIn(t, dir, filepath.Join(dir, "node_modules", nativeTSC), "--strict", "--noEmit", "--skipLibCheck", "--target", "es2022", "--module", "nodenext", "--jsx", "react-jsx", "page.tsx")
+	outputIn(t, dir, filepath.Join(dir, "node_modules", tscPath), "--strict", "--noEmit", "--skipLibCheck", "--target", "es2022", "--module", "nodenext", "--jsx", "react-jsx", "page.tsx")
 	outputIn(t, dir, filepath.Join(dir, "node_modules/.bin/esbuild"), "page.tsx", "--bundle", "--format=esm", "--jsx=automatic", "--outfile="+filepath.Join(public, "page.js"),
 		fmt.Sprintf(`--define:ISSUER="http://%s"`, providerAddr),
 		fmt.Sprintf(`--define:TARGETS={%q: "/syncsh", %q: "http://%s/syncsh,http://%s/syncsh"}`, annsOrigin, bobsOrigin, gateways[0].addr, gateways[1].addr))

@@ -26,7 +26,7 @@ func TestReactHooks(t *testing.T) {
 	for _, file := range []string{"hooks.tsx", "package.json"} {
 		copyFile(t, "testdata/react/"+file, filepath.Join(dir, file))
 	}
-	outputIn(t, dir, filepath.Join(dir, "node_modules", nativeTSC), "--strict", "--skipLibCheck", "--target", "es2022", "--module", "nodenext", "--jsx", "react-jsx", "hooks.tsx")
+	outputIn(t, dir, filepath.Join(dir, "node_modules", tscPath), "--strict", "--skipLibCheck", "--target", "es2022", "--module", "nodenext", "--jsx", "react-jsx", "hooks.tsx")
 	outputIn(t, dir, filepath.Join(dir, "node_modules/.bin/esbuild"), "hooks.js", "--bundle", "--outfile=bundle.js") // with React's development build
 
 	routes := http.NewServeMux()

@@ -78,9 +78,6 @@ func TestClientsReadModes(t *testing.T) {
 	check := func(input, want, wantModes string) {
 		t.Helper()
 		for _, p := range programs {
-			if strings.HasPrefix(input, "local ") && !hasLocalNode(t, p.name) {
-				continue
-			}
 			p.sendLine(input)
 			got := p.readLine()
 			if modes := recorder.take(); got != want || modes != wantModes {

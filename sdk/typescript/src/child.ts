@@ -16,7 +16,7 @@ export class _Child {
   /** @param quiet withhold its log until it is ready, except for warnings */
   constructor(program: string, args: string[], quiet = false) {
     const { process } = globalThis as _Value;
-    if (!process?.getBuiltinModule) throw new Error("LocalNode requires Node.js 20.16 or later");
+    if (!process?.getBuiltinModule) throw new Error("LocalNode requires Node.js");
     const { spawn } = process.getBuiltinModule("node:child_process"); // an import would break bundling for browsers
     const { createInterface } = process.getBuiltinModule("node:readline");
     const env = Object.fromEntries(Object.entries(process.env).filter(([key]) => !key.startsWith("SYNCSH_")));
