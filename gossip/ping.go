@@ -61,8 +61,7 @@ func Ping(ctx context.Context, name, addr string, keys secure.Keys, timeout time
 	}()
 	select {
 	case a := <-answered:
-		var none memberlist.NoPingResponseError
-		if errors.As(a.err, &none) {
+		if _, ok := errors.AsType[memberlist.NoPingResponseError](a.err); ok {
 			return 0, ErrNoAnswer
 		}
 		// memberlist starts its timer after sending, so the duration can be negative.

@@ -124,8 +124,8 @@ func TestLoadAndItsTrialShareTheWriteLimit(t *testing.T) {
 	for writes, fits := range map[int]bool{100: true, 125: false} {
 		to := newFullRig(t, MachineVersion, 128)
 		to.mustDeploy("data.lua", countingScript("version = 2", fmt.Sprintf("self:count(%d)", writes)))
-		target := command.LoadTarget{Settings: to.m.limits.infos(0), WriteLimit: to.m.Usage().WriteLimit}
-		target.Scripts = to.m.code.scripts
+		target := command.LoadTarget{Settings: to.m.limits.infos(0), WriteLimit: to.m.Usage().WriteLimit,
+			Scripts: to.m.code.scripts}
 		_, predicted := TryLoad(target, e.plan, &e.pages, Options{Room: LeastRoom}, func() error { return nil })
 		to.stage(e)
 		for what, got := range map[string]string{"trial": fmt.Sprint(predicted), "load": to.cmd(e.commit())} {

@@ -65,8 +65,8 @@ func TestLoadAndItsTrialAreChargedAlike(t *testing.T) {
 	from.createInstances(500)
 	e := from.extract("t*")
 	to.mustDeploy("data.lua", countingScript("version = 2", "self:count(1)"))
-	target := command.LoadTarget{Settings: to.m.limits.infos(0)}
-	target.Scripts = to.m.code.scripts
+	target := command.LoadTarget{Settings: to.m.limits.infos(0),
+		Scripts: to.m.code.scripts}
 	to.stage(e)
 	limit := to.m.meter.writeLimit()
 	to.mustApply(e.commit())

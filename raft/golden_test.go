@@ -52,11 +52,11 @@ func TestTranscripts(t *testing.T) {
 func runTranscript(transcript string) string {
 	var b strings.Builder
 	p := &transcriptCluster{}
-	for _, block := range strings.Split(strings.TrimRight(transcript, "\n"), "\n\n") {
+	for block := range strings.SplitSeq(strings.TrimRight(transcript, "\n"), "\n\n") {
 		commands, _, _ := strings.Cut(block, "\n----")
 		b.WriteString(commands + "\n")
 		played := false
-		for _, line := range strings.Split(commands, "\n") {
+		for line := range strings.SplitSeq(commands, "\n") {
 			if line != "" && !strings.HasPrefix(line, "#") {
 				p.runRecovering(line)
 				played = true
@@ -116,7 +116,7 @@ func (p *transcriptCluster) runRecovering(line string) {
 }
 
 func parseIDs(s string) (out []ID) {
-	for _, f := range strings.Split(s, ",") {
+	for f := range strings.SplitSeq(s, ",") {
 		if n, err := strconv.Atoi(f); err == nil {
 			out = append(out, ID(n))
 		}
@@ -591,7 +591,7 @@ func (p *transcriptCluster) deliverMessage(pos []string, arg map[string]string) 
 				Offset: parseNumber(f[0]), Length: uint32(parseNumber(f[1]))}
 			m.Snapshot.Data = make([]byte, m.Snapshot.Length)
 		case "entry":
-			for _, e := range strings.Split(v, ";") {
+			for e := range strings.SplitSeq(v, ";") {
 				i, t, f := parseIndexAndTerm(e)
 				m.Entries = append(m.Entries, Entry{Index: Index(i), Term: Term(t), Span: uint32(parseNumber(f[0])), Kind: EntryBatch, Data: []byte(f[1])})
 			}

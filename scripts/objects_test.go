@@ -113,7 +113,7 @@ func cells(m command.Method) (head, text string) {
 // paragraphs joins the lines of a comment into paragraphs, which end at empty lines.
 func paragraphs(doc string) string {
 	var out []string
-	for _, p := range strings.Split(doc, "\n\n") {
+	for p := range strings.SplitSeq(doc, "\n\n") {
 		out = append(out, strings.Join(strings.Fields(p), " "))
 	}
 	return strings.Join(out, "\n\n")

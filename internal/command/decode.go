@@ -52,10 +52,10 @@ func Decode(b []byte) (Command, error) {
 		return c, err
 	}
 	if version, ok := DecodeUpgrade(b); ok {
-		return Command{Head: Head{Kind: Upgrade}, Login: by.Login, Version: version}, nil
+		return Command{Kind: Upgrade, Login: by.Login, Version: version}, nil
 	}
 	if member, demoted, ok := DecodeDemoted(b); ok {
-		return Command{Head: Head{Kind: Demoted}, Login: by.Login, Member: member, Demoted: demoted}, nil
+		return Command{Kind: Demoted, Login: by.Login, Member: member, Demoted: demoted}, nil
 	}
 	return Command{}, err
 }

@@ -17,21 +17,21 @@ func TestDecode(t *testing.T) {
 		encoded []byte
 		want    Command
 	}{
-		{call, Command{Head: Head{Kind: Call}, Object: "counter", Method: "inc", Args: args}},
+		{call, Command{Kind: Call, Object: "counter", Method: "inc", Args: args}},
 		{AppendBy(nil, "anna:1", AppendIn(nil, call, 7, 3, 2)),
-			Command{Head: Head{Kind: Call, Session: 7, Serial: 3, In: true, Acked: 2}, Login: "anna:1", Object: "counter", Method: "inc", Args: args}},
-		{AppendDeploy(nil, 0, 0, scripts), Command{Head: Head{Kind: Deploy}, Scripts: scripts}},
-		{AppendStartup(nil, "n1", scripts), Command{Head: Head{Kind: Startup}, Scripts: scripts, Node: "n1"}},
-		{AppendCreate(nil, 0, 0, "b", "a"), Command{Head: Head{Kind: Create}, Object: "b", Prototype: "a"}},
-		{AppendDrop(nil, 0, 0, "b"), Command{Head: Head{Kind: Drop}, Object: "b"}},
-		{AppendSetting(nil, 0, 0, "nesting", 9), Command{Head: Head{Kind: Setting}, Name: "nesting", Value: 9}},
+			Command{Kind: Call, Session: 7, Serial: 3, In: true, Acked: 2, Login: "anna:1", Object: "counter", Method: "inc", Args: args}},
+		{AppendDeploy(nil, 0, 0, scripts), Command{Kind: Deploy, Scripts: scripts}},
+		{AppendStartup(nil, "n1", scripts), Command{Kind: Startup, Scripts: scripts, Node: "n1"}},
+		{AppendCreate(nil, 0, 0, "b", "a"), Command{Kind: Create, Object: "b", Prototype: "a"}},
+		{AppendDrop(nil, 0, 0, "b"), Command{Kind: Drop, Object: "b"}},
+		{AppendSetting(nil, 0, 0, "nesting", 9), Command{Kind: Setting, Name: "nesting", Value: 9}},
 		{AppendSetUser(nil, 0, 0, "anna", []byte("p"), []byte("n"), []string{"read"}),
-			Command{Head: Head{Kind: SetUser}, Name: "anna", PublicKey: []byte("p"), NodeKey: []byte("n"), Rights: []string{"read"}}},
-		{AppendTimers(nil, DiscardTimers, 4), Command{Head: Head{Kind: Timers}, Action: DiscardTimers, Timer: 4}},
-		{AppendTick(nil), Command{Head: Head{Kind: Tick}}},
-		{AppendOpen(nil), Command{Head: Head{Kind: Open}}},
-		{AppendUpgrade(nil, 2), Command{Head: Head{Kind: Upgrade}, Version: 2}},
-		{AppendDemoted(nil, 5, true), Command{Head: Head{Kind: Demoted}, Member: 5, Demoted: true}},
+			Command{Kind: SetUser, Name: "anna", PublicKey: []byte("p"), NodeKey: []byte("n"), Rights: []string{"read"}}},
+		{AppendTimers(nil, DiscardTimers, 4), Command{Kind: Timers, Action: DiscardTimers, Timer: 4}},
+		{AppendTick(nil), Command{Kind: Tick}},
+		{AppendOpen(nil), Command{Kind: Open}},
+		{AppendUpgrade(nil, 2), Command{Kind: Upgrade, Version: 2}},
+		{AppendDemoted(nil, 5, true), Command{Kind: Demoted, Member: 5, Demoted: true}},
 	} {
 		if got, err := Decode(tc.encoded); err != nil || !reflect.DeepEqual(got, tc.want) {
 			t.Errorf("Decode(%x) = %+v, %v; want %+v", tc.encoded, got, err, tc.want)

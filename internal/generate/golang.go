@@ -29,7 +29,7 @@ func GoWarnings(objects []command.Object, signatures *signature.Signatures) []st
 }
 
 func writeGo(objects []command.Object, signatures *signature.Signatures) *goFile {
-	g := &goFile{client: client{types: signatures.Types, origins: signatures.Origins, taken: map[string]bool{}, records: map[string]string{}}}
+	g := &goFile{types: signatures.Types, origins: signatures.Origins, taken: map[string]bool{}, records: map[string]string{}}
 	classes := make([]string, len(objects))
 	for i, o := range objects {
 		classes[i] = g.class(o.Name)

@@ -35,9 +35,9 @@ type counterNode struct {
 	onThousandthCall func()
 }
 
-var catalogResult = command.AppendCatalogResult(nil, command.CatalogResult{Description: command.Description{Objects: []command.Object{{
+var catalogResult = command.AppendCatalogResult(nil, command.CatalogResult{Objects: []command.Object{{
 	Name: "counter", Methods: []command.Method{{Name: "get", Kind: command.QueryOnly}, {Name: "hold", Kind: command.Local}, {Name: "inc", Kind: command.Replicated}, {Name: "reset", Kind: command.Replicated}},
-}}}})
+}}})
 
 func (k *counterNode) start(t testing.TB) string {
 	n := &wiretest.Node{Handle: k.handle}
@@ -85,7 +85,7 @@ func (k *counterNode) runLoad(t *testing.T, clients, pipeline int) (*Report, err
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	k.onThousandthCall = cancel
-	return Run(ctx, Options{Config: client.Config{Addrs: []string{k.start(t)}}, Object: "counter", Method: "inc", Clients: clients, Pipeline: pipeline, Duration: wiretest.Patience})
+	return Run(ctx, Options{Addrs: []string{k.start(t)}, Object: "counter", Method: "inc", Clients: clients, Pipeline: pipeline, Duration: wiretest.Patience})
 }
 
 func TestRun(t *testing.T) {
@@ -176,7 +176,7 @@ func TestUnknownIsAllowed(t *testing.T) {
 				}
 				return b, true
 			}
-			o := Options{Config: client.Config{Addrs: []string{k.start(t)}, Timeout: 50 * time.Millisecond}, Object: "counter", Method: "inc", Clients: 2, Pipeline: 2}
+			o := Options{Addrs: []string{k.start(t)}, Timeout: 50 * time.Millisecond, Object: "counter", Method: "inc", Clients: 2, Pipeline: 2}
 			for {
 				o.Duration = 3 * o.Timeout
 				r, err := Run(context.Background(), o)
@@ -215,7 +215,7 @@ func TestNothingSucceeded(t *testing.T) {
 	k := &counterNode{overrideResponse: func(_ int64, r wire.Request, b []byte) ([]byte, bool) {
 		return wire.AppendReply(b, r.ID, command.AppendError(nil, 0, client.CodeScript, "boom", "", nil)), true
 	}}
-	report, err := Run(t.Context(), Options{Config: client.Config{Addrs: []string{k.start(t)}}, Object: "counter", Method: "inc", Clients: 2, Pipeline: 2, Duration: 20 * time.Millisecond})
+	report, err := Run(t.Context(), Options{Addrs: []string{k.start(t)}, Object: "counter", Method: "inc", Clients: 2, Pipeline: 2, Duration: 20 * time.Millisecond})
 	if !errors.Is(err, ErrNothing) || client.CodeOf(err) != client.CodeScript {
 		t.Fatal(err)
 	}
@@ -246,7 +246,7 @@ func TestCheckSkipped(t *testing.T) {
 func TestCheckSkippedWhereRounded(t *testing.T) {
 	k := &counterNode{}
 	k.value.Store(1<<53 + 2)
-	r, err := Run(context.Background(), Options{Config: client.Config{Addrs: []string{k.start(t)}}, Object: "counter", Method: "inc", Clients: 1, Pipeline: 1, Duration: 20 * time.Millisecond})
+	r, err := Run(context.Background(), Options{Addrs: []string{k.start(t)}, Object: "counter", Method: "inc", Clients: 1, Pipeline: 1, Duration: 20 * time.Millisecond})
 	if err != nil || r.Check != CheckSkipped || !strings.Contains(r.CheckDetail, "which can't be incremented exactly") {
 		t.Errorf("%+v, %v", r, err)
 	}
@@ -264,11 +264,11 @@ func TestBadOptions(t *testing.T) {
 		code client.Code
 		want string
 	}{
-		{Options{Config: client.Config{Addrs: []string{addr}}, Object: "nobody", Method: "inc"}, client.CodeNotFound, `no object "nobody"`},
-		{Options{Config: client.Config{Addrs: []string{addr}}, Object: "counter", Method: "nothing"}, client.CodeNotFound, `counter has no method "nothing"`},
-		{Options{Config: client.Config{Addrs: []string{addr}}, Object: "counter", Method: "hold"}, client.CodeBadArgument, "local method"},
-		{Options{Config: client.Config{Addrs: []string{addr}}, Object: "counter", Method: "inc", Args: []any{func() {}}}, client.CodeBadArgument, "argument 1"},
-		{Options{Config: client.Config{Addrs: []string{nobody}}}, client.CodeNoLeader, nobody + ": connection refused"},
+		{Options{Addrs: []string{addr}, Object: "nobody", Method: "inc"}, client.CodeNotFound, `no object "nobody"`},
+		{Options{Addrs: []string{addr}, Object: "counter", Method: "nothing"}, client.CodeNotFound, `counter has no method "nothing"`},
+		{Options{Addrs: []string{addr}, Object: "counter", Method: "hold"}, client.CodeBadArgument, "local method"},
+		{Options{Addrs: []string{addr}, Object: "counter", Method: "inc", Args: []any{func() {}}}, client.CodeBadArgument, "argument 1"},
+		{Options{Addrs: []string{nobody}}, client.CodeNoLeader, nobody + ": connection refused"},
 	} {
 		c.o.Clients, c.o.Pipeline, c.o.Duration = 1, 1, time.Second
 		_, err := Run(context.Background(), c.o)
@@ -292,7 +292,7 @@ func TestOptions(t *testing.T) {
 		"--timeout -1s":    func(o *Options) { o.Timeout = -time.Second },
 		"no address":       func(o *Options) { o.Addrs = nil },
 	} {
-		o := Options{Config: client.Config{Addrs: []string{"127.0.0.1:1"}}, Clients: 1, Pipeline: 1, Duration: time.Second}
+		o := Options{Addrs: []string{"127.0.0.1:1"}, Clients: 1, Pipeline: 1, Duration: time.Second}
 		change(&o)
 		if _, err := Run(context.Background(), o); !errors.Is(err, ErrOptions) || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", want, err)
@@ -310,7 +310,7 @@ func TestInterrupt(t *testing.T) {
 		}
 		return nil, false
 	}
-	r, err := Run(ctx, Options{Config: client.Config{Addrs: []string{k.start(t)}}, Object: "counter", Method: "inc", Clients: 1, Pipeline: PipelineDefault, Duration: time.Hour})
+	r, err := Run(ctx, Options{Addrs: []string{k.start(t)}, Object: "counter", Method: "inc", Clients: 1, Pipeline: PipelineDefault, Duration: time.Hour})
 	if err != nil || r.Check != CheckOK || r.Acknowledged < 100 {
 		t.Errorf("%+v, %v", r, err)
 	}
@@ -320,7 +320,7 @@ func TestProgress(t *testing.T) {
 	var told []Progress
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	r, err := Run(ctx, Options{Config: client.Config{Addrs: []string{(&counterNode{}).start(t)}}, Object: "counter", Method: "inc", Clients: 1, Pipeline: 1, Duration: wiretest.Patience, Progress: func(p Progress) { told = append(told, p); cancel() }})
+	r, err := Run(ctx, Options{Addrs: []string{(&counterNode{}).start(t)}, Object: "counter", Method: "inc", Clients: 1, Pipeline: 1, Duration: wiretest.Patience, Progress: func(p Progress) { told = append(told, p); cancel() }})
 	if err != nil || len(told) == 0 {
 		t.Fatalf("%v, %+v", err, told)
 	}
@@ -337,7 +337,7 @@ func BenchmarkRun(b *testing.B) {
 	k := &counterNode{}
 	addr := k.start(b)
 	for b.Loop() {
-		r, err := Run(context.Background(), Options{Config: client.Config{Addrs: []string{addr}}, Object: "counter", Method: "inc", Clients: ClientsDefault, Pipeline: PipelineDefault, Duration: 2 * time.Second})
+		r, err := Run(context.Background(), Options{Addrs: []string{addr}, Object: "counter", Method: "inc", Clients: ClientsDefault, Pipeline: PipelineDefault, Duration: 2 * time.Second})
 		if err != nil {
 			b.Fatal(err)
 		}
@@ -381,7 +381,7 @@ func TestFullNodeIsReported(t *testing.T) {
 		t.Cleanup(n.Stop)
 		var warnings []string
 		_, err = Run(t.Context(), Options{
-			Config: client.Config{Addrs: []string{addr}, Timeout: wiretest.Patience}, Object: "counter", Method: "inc", Clients: 2, Pipeline: 1,
+			Addrs: []string{addr}, Timeout: wiretest.Patience, Object: "counter", Method: "inc", Clients: 2, Pipeline: 1,
 			Duration: time.Millisecond, Warn: func(text string) { warnings = append(warnings, text) },
 		})
 		if err != nil || len(warnings) != len(alarms) || (len(alarms) > 0 && !strings.HasPrefix(warnings[0], "n1 has the alarm too_many_clients")) {

@@ -51,7 +51,7 @@ func TestLogRangeWithinABatch(t *testing.T) {
 	for _, method := range []string{"first", "second", "third", "fourth"} {
 		data = codec.AppendBytes(data, command.AppendCall(nil, 0, 0, "o", method, nil))
 	}
-	log := &persist.Contents{Recovered: persist.Recovered{Entries: []raft.Entry{{Index: 9, Term: 2, Span: 4, Kind: raft.EntryBatch, Data: data}}}}
+	log := &persist.Contents{Entries: []raft.Entry{{Index: 9, Term: 2, Span: 4, Kind: raft.EntryBatch, Data: data}}}
 	for _, asJSON := range []bool{false, true} {
 		var out bytes.Buffer
 		if err := printLog(&out, log, Range{From: 7, To: 8}, asJSON); err != nil {

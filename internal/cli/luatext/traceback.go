@@ -26,8 +26,7 @@ func traceback(err error) string {
 	if !errors.As(err, &t) || t.Traceback == "" {
 		return ScriptTraceback(err)
 	}
-	var call *command.Error
-	if !errors.As(err, &call) {
+	if call, ok := errors.AsType[*command.Error](err); !ok {
 		line, _, more := strings.Cut(t.Traceback, "\n")
 		if at, _, _ := strings.Cut(line, " in "); !more && strings.Contains(t.Error(), at) {
 			return ""

@@ -498,7 +498,7 @@ func TestInterruptedRestoreBlamesNoBackup(t *testing.T) {
 	if !errors.Is(err, context.Canceled) || strings.Contains(err.Error(), "does not go back") || len(p.Doubts) > 0 {
 		t.Errorf("an interrupted replay returned %v, with the doubts %v", err, p.Doubts)
 	}
-	request := RestoreRequest{Reading: backupfile.Reading{TempDirs: []string{t.TempDir()}}, Source: s.dir}
+	request := RestoreRequest{TempDirs: []string{t.TempDir()}, Source: s.dir}
 	if _, err := PrepareRestore(ctx, request, &restore.Options{}); !errors.Is(err, clierr.ErrInterrupted) {
 		t.Errorf("an interrupted restore returned %v", err)
 	}

@@ -51,7 +51,7 @@ func ReadOutline(query func(command.PageQuery) (command.TablePage, error), path 
 		}
 		for _, e := range page.Entries {
 			o.ReadBytes += len(e.Key) + len(e.Value)
-			f := Field{Entry: command.Entry{Key: bytes.Clone(e.Key), Value: shortened(e.Value)}}
+			f := Field{Key: bytes.Clone(e.Key), Value: shortened(e.Value)}
 			if f.Value == nil {
 				if !mayQuery() {
 					return o, nil

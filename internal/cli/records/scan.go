@@ -118,7 +118,7 @@ func (sc *scanner) addWhole(e command.Entry) error {
 
 // addPartial searches a record that may lack the unneeded fields.
 func (sc *scanner) addPartial(e command.Entry) error {
-	m := Match{Entry: command.Entry{Key: e.Key}}
+	m := Match{Key: e.Key}
 	wanted, decided := false, false
 	if e.Value != nil {
 		wanted, decided = sc.judgePartial(&m, e.Value)
@@ -191,7 +191,7 @@ func (sc *scanner) describeLarge(m *Match) error {
 
 // addLarge searches a record that is larger than a page, by reading only the fields that are needed.
 func (sc *scanner) addLarge(key []byte) error {
-	m := Match{Entry: command.Entry{Key: key}}
+	m := Match{Key: key}
 	if err := sc.describeLarge(&m); err != nil {
 		return err
 	}

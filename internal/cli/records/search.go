@@ -150,7 +150,7 @@ func (s *Search) wants(m *Match) bool {
 }
 
 func (s *Search) keep(m *Match) {
-	kept := &Match{Entry: command.Entry{Key: bytes.Clone(m.Key), Value: bytes.Clone(m.Value)}, Size: m.Size, Fields: m.Fields, order: m.order} // or it would retain its page
+	kept := &Match{Key: bytes.Clone(m.Key), Value: bytes.Clone(m.Value), Size: m.Size, Fields: m.Fields, order: m.order} // or it would retain its page
 	s.result.Matches = append(s.result.Matches, kept)
 	s.bytes += kept.bytes()
 	if s.limit > 0 && (len(s.result.Matches) >= 2*s.limit || s.bytes/2 >= s.bytesMax) {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/codec"
-	"github.com/syncsh/syncsh/internal/command"
 )
 
 // addRecord adds a record in Lua notation to a search.
@@ -19,7 +18,7 @@ func addRecord(t testing.TB, s *Search, key int, record string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.add(Match{Entry: command.Entry{Key: codec.AppendInt(nil, int64(key)), Value: value}}, value)
+	s.add(Match{Key: codec.AppendInt(nil, int64(key)), Value: value}, value)
 }
 
 func TestFilterSeesOnlyItsRecord(t *testing.T) {

@@ -15,7 +15,7 @@ var traceLine = lazyregexp.New(`^\t([^\[\s][^:]*):(\d+): in (.*)$`)
 // omits Go functions and the top level of interactive input.
 func luaTrace(stack string) string {
 	var out []string
-	for _, line := range strings.Split(stack, "\n") {
+	for line := range strings.SplitSeq(stack, "\n") {
 		m := traceLine.FindStringSubmatch(line)
 		if m != nil && m[3] == "function <"+m[1]+":0>" { // gopher-lua reports a chunk called from Go as a function at line 0
 			m[3] = "main chunk"

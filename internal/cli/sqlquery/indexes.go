@@ -84,7 +84,7 @@ func (d *database) answerWithIndexes(conditions []condition, columns []string, o
 	} else if slices.ContainsFunc(d.tables, func(t *table) bool { return t.materialized }) {
 		err = d.indexForJoins(compared)
 	} else if steps := d.stepsPerValue(plan, joined); steps > 0 && !d.tokens.hasUnorderedLimit() {
-		p := &probation{heldOutput: heldOutput{out: out}}
+		p := &probation{out: out}
 		for _, o := range compared {
 			p.steps += steps * int64(o.table.size)
 		}

@@ -52,7 +52,7 @@ func Columns(rows [][]string, lead string, width int) string {
 func wrapWords(text string, width int) []string {
 	var lines []string
 	line := ""
-	for _, word := range strings.Fields(text) {
+	for word := range strings.FieldsSeq(text) {
 		if line != "" && Width(line)+1+Width(word) > width {
 			lines = append(lines, line)
 			line = ""

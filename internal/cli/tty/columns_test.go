@@ -37,7 +37,7 @@ func TestWrapParagraphs(t *testing.T) {
 			t.Errorf("width %d: %q", width, got)
 		}
 	}
-	for _, line := range strings.Split(WrapParagraphs(strings.Repeat("word ", 50), 30), "\n") {
+	for line := range strings.SplitSeq(WrapParagraphs(strings.Repeat("word ", 50), 30), "\n") {
 		if Width(line) > 30 {
 			t.Errorf("%q is too long", line)
 		}

@@ -139,7 +139,7 @@ func accept() error { return nil }
 // options returns those of an undo without --yes, which reads the first node's directory.
 func (s *scene) options(indexes ...uint64) Options {
 	return Options{
-		Request:     undo.Request{Indexes: indexes},
+		Indexes:     indexes,
 		Data:        "data",
 		Confirm:     func() error { return errNotConfirmed },
 		Out:         s.t.Output(),

@@ -66,7 +66,7 @@ func blankSkippedLines(t *testing.T, source, fileName string, target scope) stri
 		if !d.appliesTo(target) {
 			continue
 		}
-		for _, part := range strings.Fields(d.skipLines[fileName]) {
+		for part := range strings.FieldsSeq(d.skipLines[fileName]) {
 			from, to := 0, 0
 			if n, _ := fmt.Sscanf(part, "%d-%d", &from, &to); n == 1 {
 				to = from

@@ -20,7 +20,7 @@ func TestProgress(t *testing.T) {
 	n := &loop{Node: &Node{log: slog.New(slog.NewTextHandler(&log, nil))}}
 	noteChunk := func(offset uint64) {
 		noteChunk := raft.SnapshotChunk{Meta: raft.SnapshotMeta{Index: 9, Bytes: 1000}, Offset: offset, Length: 100}
-		n.received(&replica.Output{Output: raft.Output{Chunks: []raft.SnapshotChunk{noteChunk}}})
+		n.received(&replica.Output{Chunks: []raft.SnapshotChunk{noteChunk}})
 	}
 	noteChunk(0)
 	n.ticks = behindTicks - 1

@@ -37,7 +37,7 @@ func TestCancellationsAndTurns(t *testing.T) {
 			cancelled = append(cancelled, ts.end(served, turn[:1])...)
 			ts.requeue(served)
 		}
-		for _, step := range strings.Fields(c.steps) {
+		for step := range strings.FieldsSeq(c.steps) {
 			switch step[0] {
 			case '(':
 				served, turn = ts.begin(nil)

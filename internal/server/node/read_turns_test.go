@@ -28,7 +28,7 @@ func TestUsersShareTheirClientsTurns(t *testing.T) {
 	} {
 		ts := newReadTurns()
 		gateway, other := new(clientConn), new(clientConn)
-		for _, user := range strings.Split(c.queued, "") {
+		for user := range strings.SplitSeq(c.queued, "") {
 			q := replica.Query{Ticket: replica.Ticket{To: gateway}, As: user}
 			if user == "." {
 				q.Ticket.To = other

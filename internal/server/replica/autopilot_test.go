@@ -18,10 +18,10 @@ import (
 func TestNextChange(t *testing.T) {
 	const minute = 60_000
 	up := func(name string, role raft.Role) memberCondition {
-		return memberCondition{Member: raft.Member{Name: name, Role: role}, healthyMs: minute}
+		return memberCondition{Name: name, Role: role, healthyMs: minute}
 	}
 	down := func(name string, role raft.Role, ms int64) memberCondition {
-		return memberCondition{Member: raft.Member{Name: name, Role: role}, downMs: ms}
+		return memberCondition{Name: name, Role: role, downMs: ms}
 	}
 	with := func(s memberCondition, change func(*memberCondition)) memberCondition { change(&s); return s }
 	a, b, c, spare := up("a", raft.Voter), up("b", raft.Voter), up("c", raft.Voter), up("d", raft.Learner)
@@ -83,9 +83,9 @@ func TestNextChangeNeverHarms(t *testing.T) {
 	}
 	rng, changes := rand.New(rand.NewPCG(1, 2)), 0
 	for range 5000 {
-		r := roster{voters: 1 + rng.IntN(7), deadAfterMs: 5000, members: []memberCondition{{Member: raft.Member{ID: 1, Role: raft.Voter}}}}
+		r := roster{voters: 1 + rng.IntN(7), deadAfterMs: 5000, members: []memberCondition{{ID: 1, Role: raft.Voter}}}
 		for i := range rng.IntN(9) {
-			m := memberCondition{Member: raft.Member{ID: raft.ID(i + 2), Role: raft.Voter + raft.Role(rng.IntN(3)), Name: fmt.Sprint(rng.IntN(8))}}
+			m := memberCondition{ID: raft.ID(i + 2), Role: raft.Voter + raft.Role(rng.IntN(3)), Name: fmt.Sprint(rng.IntN(8))}
 			ms := rng.Int64N(10_000)
 			if rng.IntN(3) == 0 {
 				m.downMs, m.demotedMs = ms, rng.Int64N(2*removeAfterMs)

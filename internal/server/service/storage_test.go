@@ -58,9 +58,9 @@ func TestHistoryIsOnByDefault(t *testing.T) {
 		cfg  Config
 		want persist.History
 	}{
-		{Config{Config: node.Config{Data: data}}, node.DefaultHistory},
-		{Config{Config: node.Config{Data: data, History: short}}, short},
-		{Config{Config: node.Config{Data: data}, NoHistory: true}, persist.History{}},
+		{Config{Data: data}, node.DefaultHistory},
+		{Config{Data: data, History: short}, short},
+		{Config{Data: data, NoHistory: true}, persist.History{}},
 		{Config{}, persist.History{}},
 	} {
 		if err := c.cfg.completeStorage(); err != nil || c.cfg.History != c.want {

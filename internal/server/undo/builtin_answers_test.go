@@ -9,7 +9,6 @@ import (
 	lua "github.com/yuin/gopher-lua"
 
 	"github.com/syncsh/syncsh/internal/builtin/builtintest"
-	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/test/effort"
 )
 
@@ -28,7 +27,7 @@ func TestAnswersForBuiltInObjects(t *testing.T) {
 			facts = append(facts, fmt.Sprintf("never rewritten (%.24s)", r.Reversal(s.Name)))
 		}
 		for _, m := range s.Methods {
-			if r.isSetter(&step{Command: command.Command{Object: s.Name, Method: m.Name}}) {
+			if r.isSetter(&step{Object: s.Name, Method: m.Name}) {
 				facts = append(facts, "setter "+m.Name)
 			}
 		}

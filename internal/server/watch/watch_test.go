@@ -40,7 +40,7 @@ func TestEventsFollowPermissions(t *testing.T) {
 		{"a replaced secret", "new", "admin", "put", true, true, noEvents},
 	} {
 		opener, current := user("old", c.permission), user(c.key, c.permission)
-		spec := wire.Watch{Topic: c.topic, WatchOptions: wire.WatchOptions{Signals: c.signals}}
+		spec := wire.Watch{Topic: c.topic, Signals: c.signals}
 		if allowed := opener.Rights.Allow(Need(spec)); allowed != c.allowed {
 			t.Errorf("%s: allowed is %v", c.name, allowed)
 		}

@@ -246,7 +246,7 @@ func (r *relay) runQueued() error {
 // relayValue sends an initial value, which is in msgpack.
 func (st *stream) relayValue(index uint64, value []byte) error {
 	return st.load(index, func(encode pageEncoder, write func([]byte) error) error {
-		text, err := encode(watch.Page{TablePage: command.TablePage{Scalar: value}, First: true})
+		text, err := encode(watch.Page{Scalar: value, First: true})
 		if err != nil {
 			return err
 		}

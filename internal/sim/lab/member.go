@@ -66,7 +66,7 @@ func (m *member) start() {
 	}
 	m.running = running{startedAt: w.clock.Now}
 	p, rec, err := virtual.Start(&w.clock, m, virtual.Config{
-		Options:    persist.Options{FS: m.disk, Sync: true, SegmentBytes: segmentBytes},
+		FS: m.disk, Sync: true, SegmentBytes: segmentBytes,
 		Identity:   persist.Identity{NodeID: m.id, Name: m.name, Cluster: clusterID},
 		Founding:   m.founding,
 		Durability: replica.Fsync,

@@ -56,7 +56,7 @@ func configFromEnv(t *testing.T) runConfig {
 	}
 	if text := os.Getenv("CHAOS_NODES"); text != "" {
 		s.nodes = nil
-		for _, word := range strings.Split(text, ",") {
+		for word := range strings.SplitSeq(text, ",") {
 			n, err := strconv.Atoi(word)
 			if err != nil || n < 2 || n > 9 {
 				t.Fatalf("CHAOS_NODES=%s: want numbers from 2 to 9, with commas between", text)

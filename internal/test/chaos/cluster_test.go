@@ -160,7 +160,7 @@ func newClusterWithConfig(t testing.TB, config clusterConfig, n int, seed uint64
 		name := fmt.Sprintf("n%d", i+1)
 		args := c.nodeArgs(i, name, "--expect", fmt.Sprint(n), "--join", c.advertised((i+1)%n), "--data", filepath.Join(dir, name))
 		c.nodes = append(c.nodes, &node{
-			Process: nodetest.Process{Name: name, Binary: cmp.Or(config.binaries[i], binary), Args: append(args, nodeFlags...)},
+			Name: name, Binary: cmp.Or(config.binaries[i], binary), Args: append(args, nodeFlags...),
 			cluster: c, seed: seed + uint64(i)<<32,
 		})
 	}

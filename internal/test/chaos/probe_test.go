@@ -33,7 +33,7 @@ func (c *cluster) newLightLoad() *load {
 
 // startProbe starts a probe that begins at the given node. If it is pinned, it uses no other.
 func (l *load) startProbe(node int, pinned bool) *probe {
-	p := &probe{worker: worker{load: l, name: fmt.Sprintf("the client that began at n%d", node+1)}}
+	p := &probe{load: l, name: fmt.Sprintf("the client that began at n%d", node+1)}
 	var conf client.Config
 	if pinned {
 		p.name = fmt.Sprintf("the client of n%d alone", node+1)

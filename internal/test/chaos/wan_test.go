@@ -69,7 +69,7 @@ func BenchmarkWAN(b *testing.B) {
 // newWAN starts three nodes, deploys the objects, and makes the first node the
 // leader.
 func newWAN(t testing.TB, v variant, roundTrip time.Duration, mbit float64) *cluster {
-	s := clusterConfig{geography: geography{roundTrips: []time.Duration{roundTrip}, clientRoundTrip: roundTrip, mbit: mbit}, useKey: v.useKey}
+	s := clusterConfig{roundTrips: []time.Duration{roundTrip}, clientRoundTrip: roundTrip, mbit: mbit, useKey: v.useKey}
 	if v.threeRegions {
 		s.roundTrips = threeRegionRoundTrips
 	}

@@ -63,7 +63,7 @@ type outageSession struct {
 
 func startOutageSession(t *testing.T, tab browserTab) *outageSession {
 	c := newCluster(t, 3, append(optionalLogins(t), "--backup-to", t.TempDir())...)
-	s := &outageSession{consoleSession: consoleSession{browserTab: tab, cluster: c}, backup: filepath.Join(c.dir, "early.snap")}
+	s := &outageSession{browserTab: tab, cluster: c, backup: filepath.Join(c.dir, "early.snap")}
 	c.env = []string{"SYNCSH_TIMEOUT=" + patience.String()}
 	c.startAll()
 	s.syncsh("status", "--wait", patience.String())

@@ -7,8 +7,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-
-	"github.com/syncsh/syncsh/internal/test/nodetest"
 )
 
 // TestNodesThatDieAtEachStart follows that section of docs/TROUBLESHOOTING.md on three voters. They run a large chunk,
@@ -59,7 +57,7 @@ func TestNodesThatDieAtEachStart(t *testing.T) {
 	for i, p := range c.nodes {
 		p.Kill()
 		// A new log, so that only a crash from now on fails the test.
-		c.nodes[i] = &process{Process: nodetest.Process{Name: p.Name, Binary: p.Binary, Args: p.Args}, addr: p.addr, data: p.data}
+		c.nodes[i] = &process{Name: p.Name, Binary: p.Binary, Args: p.Args, addr: p.addr, data: p.data}
 	}
 	for _, p := range c.nodes {
 		restart(p, large)

@@ -58,7 +58,7 @@ func (r *recorder) skipTo(index raft.Index) {
 	if index <= r.m.Index() {
 		return
 	}
-	e := entry{Entry: raft.Entry{Index: index, Term: 1, Span: uint32(index - r.m.Index()), Kind: raft.EntryNoop}}
+	e := entry{Index: index, Term: 1, Span: uint32(index - r.m.Index()), Kind: raft.EntryNoop}
 	e.after = apply(r.m, e.Entry, nil)
 	r.steps = append(r.steps, slices.Repeat([]step{r.observe()}, int(e.Span))...)
 	r.entries = append(r.entries, e)

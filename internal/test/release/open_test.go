@@ -73,7 +73,7 @@ func TestStartupFileGetsTheCurrentRules(t *testing.T) {
 ---@param n integer
 function Typed.replicated:set(n) self.n = n end`}
 	s := must(service.Start(t.Context(), service.Config{
-		Config:  node.Config{Name: "n1", Addr: wiretest.Addrs(t, 1)[0], Data: unpack(t, fixtures), KeyFile: filepath.Join(fixtures, "cluster.key"), History: persist.History{Bytes: 1e9}},
+		Name: "n1", Addr: wiretest.Addrs(t, 1)[0], Data: unpack(t, fixtures), KeyFile: filepath.Join(fixtures, "cluster.key"), History: persist.History{Bytes: 1e9},
 		Scripts: []client.Script{typed},
 	}))
 	defer s.Shutdown(t.Context())

@@ -126,7 +126,7 @@ func (m *member) boot() error {
 		w.stats.Distrusted++
 	}
 	config := virtual.Config{
-		Options:    persist.Options{FS: m.disk, Sync: true, SegmentBytes: w.profile.Segment},
+		FS: m.disk, Sync: true, SegmentBytes: w.profile.Segment,
 		Identity:   persist.Identity{NodeID: m.id, Name: m.name, Cluster: clusterID},
 		Durability: w.profile.durability(),
 		Replica: replica.Config{

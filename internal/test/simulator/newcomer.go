@@ -179,7 +179,7 @@ func (n *newcomer) belong(cluster string, founding raft.Configuration) {
 	core := replica.RaftConfig(0, false)
 	core.ID, core.Seed = n.meta.ID, r.rng.Uint64()
 	p, _, err := virtual.Start(&r.Time, n, virtual.Config{
-		Options:  persist.Options{FS: persist.NewMemFS()},
+		FS:       persist.NewMemFS(),
 		Identity: persist.Identity{NodeID: n.meta.ID, Name: n.name, Cluster: cluster},
 		Founding: founding, Durability: replica.Memory,
 		Replica: replica.Config{Self: raft.Member{ID: n.meta.ID, Role: raft.Voter, Name: n.name, Addr: n.meta.Addr}, Raft: core, Seed: r.rng.Uint64()},

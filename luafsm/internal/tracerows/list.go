@@ -130,7 +130,7 @@ func (l *List) NextRound(r *Rounds, depth int, unit string) {
 	for i > 0 && l.rows[i-1].first >= from.serial {
 		i--
 	}
-	gap := Row{TraceRow: command.TraceRow{Depth: uint64(depth)}, unit: unit, count: 1}
+	gap := Row{Depth: uint64(depth), unit: unit, count: 1}
 	if i > 0 && l.rows[i-1].unit == unit && l.rows[i-1].first == r.gap {
 		i--
 		gap.count += l.rows[i].count

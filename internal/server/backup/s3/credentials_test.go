@@ -90,7 +90,7 @@ sso_role_name = r
 		t.Run(given, func(t *testing.T) {
 			variables := []string{"AWS_ENDPOINT_URL=http://127.0.0.1:1", "AWS_ENDPOINT_URL_STS=" + mock.URL, "AWS_ENDPOINT_URL_SSO=" + mock.URL, "AWS_EC2_METADATA_SERVICE_ENDPOINT=" + mock.URL}
 			var credentials string
-			for _, source := range strings.Fields(given) {
+			for source := range strings.FieldsSeq(given) {
 				variables = append(variables, sources[source]...)
 				if source == "named" || source == "default" {
 					credentials += fmt.Sprintf("[%s]\naws_access_key_id = %[1]s\naws_secret_access_key = s\n", source)

@@ -138,8 +138,8 @@ func TestResponseIsNoListing(t *testing.T) {
 		`{"message": "<b>down</b>"}`:                                  false,
 		"":                                                            false,
 		"\ufeff<?xml version=\"1.0\"?>\n<!-- none --><ListBucketResult/>": true,
-		"<ListObjectsV2Response/>":                                        true,
-		strings.Repeat(" ", 10_000) + "<ListBucketResult/>":               true,
+		"<ListObjectsV2Response/>":                          true,
+		strings.Repeat(" ", 10_000) + "<ListBucketResult/>": true,
 	} {
 		mock.SetFault(func(w http.ResponseWriter, _ *http.Request, _ http.Handler) { io.WriteString(w, body) })
 		files, err := s.List(t.Context())
