@@ -36,13 +36,16 @@ func Check() error {
 
 // HasSpare reports whether the process may go on allocating. It collects the garbage before it says no.
 func HasSpare() bool {
-	needed := min(16<<20, memory.Available()/16) // for what is allocated until the next check
+	needed := reserve()
 	if memory.Free() >= needed || memory.Spare() >= needed {
 		return true
 	}
 	debug.FreeOSMemory()
 	return memory.Free() >= needed || memory.Spare() >= needed
 }
+
+// reserve returns the memory for what is allocated until the next check.
+func reserve() int64 { return min(16<<20, memory.Available()/16) }
 
 // Shortage returns an ErrMemory that names the remedy.
 func Shortage() error { return shared().shortage() }
@@ -54,14 +57,31 @@ func (s *space) shortage() error {
 	return fmt.Errorf("%w, even with a scratch file; run the command with more, or outside a node's memory limit", ErrMemory)
 }
 
-// Reader returns a reader that fails when Check does.
-func Reader(r io.Reader) io.Reader { return checkedReader{r} }
+// checkBytes is how much of a dump a Reader delivers between two checks at most.
+const checkBytes = 1 << 20
 
-type checkedReader struct{ io.Reader }
+// Reader returns a reader of a dump that fails when the memory is nearly used up.
+func Reader(r io.Reader) io.Reader { return &checkedReader{Reader: r} }
 
-func (r checkedReader) Read(p []byte) (int, error) {
+type checkedReader struct {
+	io.Reader
+	unchecked int
+}
+
+func (r *checkedReader) Read(p []byte) (int, error) {
+	if r.unchecked >= checkBytes {
+		r.unchecked = 0
+		if memory.Spare() < reserve() {
+			debug.FreeOSMemory() // a restore keeps nearly all that it allocates, so the last collection's result is too low
+			if !HasSpare() {
+				return 0, Shortage()
+			}
+		}
+	}
 	if err := Check(); err != nil {
 		return 0, err
 	}
-	return r.Reader.Read(p)
+	n, err := r.Reader.Read(p)
+	r.unchecked += n
+	return n, err
 }
