@@ -64,8 +64,9 @@ func Encode(entries []raft.Entry, digest [16]byte) Frame {
 		f.Clock = Clock(entries[i])
 	}
 	body := encodeEntries(entries)
+	// A Snappy block is also an S2 block. The encoder for the rest of S2 is deprecated.
 	b := make([]byte, headerBytes+s2.MaxEncodedLen(len(body)))
-	f.Bytes = b[:headerBytes+len(s2.Encode(b[headerBytes:], body))]
+	f.Bytes = b[:headerBytes+len(s2.EncodeSnappy(b[headerBytes:], body))]
 	f.putHeader(magicS2)
 	return f
 }
