@@ -356,7 +356,7 @@ func TestOnlyFilesMayBeStored(t *testing.T) {
 	expect("no-cache", 304, "GET /help/", "If-None-Match: *")
 }
 
-// The gateway speaks HTTP/2 with its certificate, and adopts one that was changed.
+// The gateway speaks HTTP/2 with its certificate, if the client prefers that, and adopts one that was changed.
 func TestCertificate(t *testing.T) {
 	source := httptest.NewTLSServer(nil)
 	source.Close()
@@ -369,6 +369,12 @@ func TestCertificate(t *testing.T) {
 	roots.AddCert(source.Certificate())
 	s.url = strings.Replace(s.url, "http", "https", 1)
 	s.http.Transport = &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, ForceAttemptHTTP2: true, DisableKeepAlives: true}
+
+	conn := must(tls.Dial("tcp", strings.TrimPrefix(s.url, "https://"), &tls.Config{RootCAs: roots, NextProtos: []string{"http/1.1", "h2"}}))
+	defer conn.Close()
+	if got := conn.ConnectionState().NegotiatedProtocol; got != "http/1.1" {
+		t.Errorf("a client that prefers http/1.1 got %q", got)
+	}
 
 	writeFile(t, certFile, certText+certText) // a chain of two
 	for by := time.Now().Add(patience); ; time.Sleep(10 * time.Millisecond) {

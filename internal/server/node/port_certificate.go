@@ -30,11 +30,11 @@ func (n *Node) loadCertificate() (err error) {
 func (n *Node) webConfig(conn net.Conn, offered []string) *tls.Config {
 	config := &tls.Config{
 		MinVersion:             tls.VersionTLS12,
-		NextProtos:             []string{"h2", "http/1.1", "http/1.0"},
+		NextProtos:             certificate.Protocols(offered),
 		SessionTicketsDisabled: true, // as in the initial TLS config, which has no ticket keys
 		GetCertificate:         n.certificate.Get,
 	}
-	if slices.Contains(offered, "h2") && slices.Contains(offered, "http/1.1") && !n.unproven.stream(conn, false) {
+	if slices.Contains(config.NextProtos, "h2") && slices.Contains(offered, "http/1.1") && !n.unproven.stream(conn, false) {
 		config.NextProtos = []string{"http/1.1"}
 	}
 	return config

@@ -420,6 +420,21 @@ func TestOverload(t *testing.T) {
 	}
 }
 
+// Node.js lists HTTP/1.1 first, and needs it to leave a frozen node behind a load balancer.
+func TestClientChoosesTheVersionOfHTTP(t *testing.T) {
+	s := newSecuredSiteWith(t, &node.Config{})
+	for _, offered := range [][]string{{"http/1.1", "h2"}, {"h2", "http/1.1"}, {"h2"}, {"http/1.1"}} {
+		conn, err := tls.Dial("tcp", s.node.Addr(), &tls.Config{InsecureSkipVerify: true, NextProtos: offered})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := conn.ConnectionState().NegotiatedProtocol; got != offered[0] {
+			t.Errorf("a client that offers %q got %q", offered, got)
+		}
+		conn.Close()
+	}
+}
+
 // When the TLS certificate is renewed on disk, the server must use the new one without a restart.
 // If the private key's file is then deleted, the server must keep using the certificate that it has
 // loaded.
