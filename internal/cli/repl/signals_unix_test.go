@@ -8,6 +8,8 @@ import (
 	"os/exec"
 	"syscall"
 	"testing"
+
+	_ "github.com/syncsh/syncsh/internal/test/uncached"
 )
 
 func TestSignalCleansUpBeforeTheExit(t *testing.T) {
