@@ -6,9 +6,10 @@ import { generateKeyPairSync } from "node:crypto";
 import { createServer } from "node:http";
 import { createInterface } from "node:readline";
 import Provider from "oidc-provider";
-import Storage from "oidc-provider/lib/adapters/memory_adapter.js";
+import { createMemoryAdapter } from "oidc-provider/lib/adapters/memory_adapter.js";
 
 const [addr, ...origins] = process.argv.slice(2);
+const adapter = createMemoryAdapter(); // which all instances share
 const keys = [];
 let serve;
 
@@ -16,7 +17,7 @@ function rotate() {
   const { privateKey } = generateKeyPairSync("rsa", { modulusLength: 2048 });
   keys.unshift({ ...privateKey.export({ format: "jwk" }), kid: `key${keys.length + 1}` });
   const provider = new Provider(`http://${addr}`, {
-    adapter: Storage, // which all instances share
+    adapter,
     jwks: { keys },
     cookies: { keys: ["only for tests"] },
     clients: [
