@@ -189,6 +189,24 @@ func TestCopyStopsAtCallBytes(t *testing.T) {
 	r.execWithin(8<<20, `local one, all = {}, {} for i = 1, 1000 do one[-i], all[i] = true, one end copy(all)`, errCallBytes.text)
 }
 
+// In a packed state, a long string is copied whenever it is stored in a table.
+func TestCopyOfLongStringsStopsAtCallBytes(t *testing.T) {
+	for _, entry := range []string{`one[text] = true`, `one[i] = text`} {
+		r := newRig(t)
+		r.set(command.DerivedQuota, 256<<20)
+		r.set(settingQuota, 8<<20)
+		r.mustDeploy("data.lua", packedRowsScript)
+		r.mustExec(strings.Replace(appendOrders, "100", "20000", 1))
+		for r.m.PackAhead() {
+		}
+		r.set("call_bytes", 1<<20)
+		r.execWithin(8<<20, `local one, all = {}, {}
+for i = 1, 50 do local text = ("%08d"):format(i):rep(250) `+entry+` end
+for i = 1, 300 do all[i] = one end
+copy(all)`, errCallBytes.text)
+	}
+}
+
 // Reading an id is not charged any memory, so it must not copy a long one.
 func TestLongIDsAreNotCopied(t *testing.T) {
 	r := newIndexedRig(t, byCity)

@@ -437,6 +437,17 @@ function T.replicated:run(n) return "ran" end`,
 	"quirkUncountedCode":         {test: "TestOldUpgradeStoresNoCodeBytes"},
 
 	// Quirks of version 15.
+	"quirkTextsChargedLate": {
+		run: func(r *rig) string {
+			r.set("call_bytes", 1<<20)
+			r.set("instructions", 10_000)
+			return show(r.deployAndRun(scriptWithBody(`local row, rows = {("x"):rep(10000)}, {}
+for i = 1, 20 do rows[i] = row end for i = 1, 5 do rows = {rows, rows, rows} end
+copy(rows)`)))
+		},
+		with:    "budget: t.lua:6: instruction limit reached",
+		without: "budget: t.lua:6: memory limit of a call reached",
+	},
 	"quirkPredictableRandom":  {test: "TestRandomNumbersOfEachVersion"},
 	"quirkNamesShareCaller":   {test: "TestNamesShareTheCallerInVersion15"},
 	"quirkSurplusInChunks":    {test: "TestChunkMayNotPassSurplusArguments"},

@@ -35,7 +35,7 @@ func (o *replayObserver) Changed(path []lua.LValue, new lua.LValue) {
 		for _, k := range path[:len(path)-1] {
 			t, _ = TableOf(t.Get(nil, k))
 		}
-		v, err := o.copy.Copy(nil, new, Limits{Depth: DepthMax + 1}, nil)
+		v, err := o.copy.Copy(nil, new, Limits{Depth: DepthMax + 1})
 		must(err)
 		must(t.Set(path[len(path)-1], v))
 	}

@@ -58,7 +58,7 @@ func (r *Replay) copyReal(p path) error {
 			return nil
 		}
 		for _, key := range keys {
-			value, err := store.Copy(nil, valueAt(r.real, append(slices.Clip(above), key)), anySize, nil)
+			value, err := store.Copy(nil, valueAt(r.real, append(slices.Clip(above), key)), anySize)
 			if err != nil {
 				return err
 			}
