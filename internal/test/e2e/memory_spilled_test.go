@@ -62,6 +62,7 @@ type spilledStress struct {
 
 func newSpilledStress(t *testing.T) *spilledStress {
 	s := &spilledStress{memoryStress: &memoryStress{cluster: &cluster{t: t, dir: t.TempDir()}, limits: map[string]int64{}}}
+	s.excess = map[string]int64{"versions": spilledMemory / 16} // call_bytes: the limit is enforced between calls
 	s.ctx, s.cancel = context.WithCancelCause(t.Context())
 	addrs := wiretest.Addrs(t, 3)
 	for _, addr := range addrs {
@@ -260,12 +261,13 @@ func (s *spilledStress) changeWholeTable() {
 	noError(s.t, s.exec(swap, 0))
 	noError(s.t, s.exec(swap, 0))
 
-	const classes = "---@class Data\n---@field rows {id: integer, text: string}[]\n---@field other table\n\n"
-	s.expectLimit("a schema", s.deploy("data.lua", classes+s.shape.script(`schema = "Data"`)))
 	for end := s.rows * 7 / 8; s.rows > end; s.rows -= s.shape.batch { // room for an index
 		noError(s.t, s.call("delete", s.rows-s.shape.batch+1, s.rows))
 	}
-	noError(s.t, s.deploy("data.lua", s.shape.script(`indexes = {rows = {by_id = {"id"}}}`)))
+	const indexes = `indexes = {rows = {by_id = {"id"}}}`
+	noError(s.t, s.deploy("data.lua", s.shape.script(indexes)))
+	const classes = "---@class Data\n---@field rows {id: integer, text: string}[]\n---@field other table\n\n"
+	s.expectLimit("a schema", s.deploy("data.lua", classes+s.shape.script(indexes+`, schema = "Data"`)))
 	s.dryRun(`data.rows = {}`)
 	s.checkRows()
 	noError(s.t, s.exec(`data.rows = {}`, 0))

@@ -114,6 +114,7 @@ type memoryStress struct {
 	cancel context.CancelCauseFunc
 	cl     *client.Client
 	limits map[string]int64
+	excess map[string]int64 // by how much one call may exceed a limit
 
 	acked, unknown atomic.Int64 // counts of hog:inc calls by outcome: acknowledged or unknown
 
@@ -595,7 +596,7 @@ func (s *memoryStress) runPhase(name string, applyLoad func()) {
 	var report []string
 	for _, holder := range slices.Sorted(maps.Keys(s.peaks)) {
 		h := s.peaks[holder]
-		if h.Bytes > h.Limit*3/2 {
+		if h.Bytes > h.Limit*3/2+s.excess[holder] {
 			s.t.Errorf("%s: %+v", name, h)
 		}
 		if h.Bytes > h.Limit/4 {
