@@ -70,7 +70,7 @@ func TestLargeSpilled(t *testing.T) {
 		r.await("a transfer to "+replaced.Name, func() bool { return snapshotsInstalled(replaced) > 0 })
 		r.awaitTolerance()
 	})
-	stopUpdating()
+	r.step("end the updates", leader, stopUpdating) // or those that are queued would count in the next step
 	stopEvicting()
 	if read := diskReadMiB(t, leader); read > 0 {
 		fmt.Printf("these steps ran without the page cache: the leader has read %d MiB from the disk\n", read)
