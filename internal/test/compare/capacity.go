@@ -18,8 +18,6 @@ const (
 	// spilledQuota is the highest that such a node accepts.
 	spilledQuota = 2 * capacityMiB << 20
 	hotRows      = 1000
-	// Tarantool needs free memory for an update, so spareRows are deleted from the full servers.
-	spareRows = 2000
 )
 
 // A capacity is the rows that full servers hold, with syncsh at its default quota and using the disk.
@@ -106,13 +104,9 @@ func (p playerServers) fillAndRestart(has int) (float64, error) {
 
 // measureFullServers measures the CPU time of calls on a few rows, and on all that each server holds.
 func (p playerServers) measureFullServers(r *report, rows pair) error {
-	for i, s := range p.both() {
-		for range spareRows {
-			if _, err := s.one(playerCall("delete", int(rows[i]))); err != nil {
-				return err
-			}
-			rows[i]--
-		}
+	// Tarantool needs a free slab for an update, and deleting rows seldom leaves one.
+	if _, err := p.theirs.one(playerCall("double_arena")); err != nil {
+		return err
 	}
 	// Otherwise the first calls would pay for the snapshot that the filling has made due.
 	if _, err := p.node().Snapshot(p.ctx); err != nil {

@@ -42,6 +42,7 @@ function score(id, to) rows:update(id, {{"=", SCORE, to}}) end
 function visit(id) rows:update(id, {{"+", VISITS, 1}}) end
 function visits(id) return rows:get(id)[VISITS] end
 function size() return rows:len() end
+function double_arena() box.cfg{memtx_memory = 2 * box.cfg.memtx_memory} return box.cfg.memtx_memory end
 function get(email) return rows.index.by_email:get(email)[SCORE] end
 function page(team, from) return shown(rows.index.by_team:select({team, from}, {iterator = "GE", limit = 20}), team) end
 function tagged(tag) return shown(rows.index.by_tag:select(tag, {iterator = "REQ", limit = 20})) end
