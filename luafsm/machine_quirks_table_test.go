@@ -7,7 +7,7 @@ import (
 	"github.com/syncsh/syncsh/luafsm/state"
 )
 
-// quirkRows has a row for each quirk, in the order of machine_quirks.go. See quirkRow for the
+// quirkRows has a row for each quirk, in the order of package quirk. See quirkRow for the
 // forms that a row can take, and run one with: go test ./luafsm -run TestQuirks/quirkName
 var quirkRows = map[string]quirkRow{
 	// Quirks of version 1.

@@ -48,7 +48,7 @@ func newRig(t testing.TB) *rig {
 
 // newRigV1 returns a rig at machine version 1. The machine version selects which release's
 // behaviour the state machine follows, so that old logs replay unchanged. Version 1 has all the
-// legacy behaviours in machine_quirks.go.
+// legacy behaviours in package quirk.
 func newRigV1(t testing.TB) *rig {
 	return &rig{t: t, m: New(testOptions()), clock: 1_000_000, seed: 7}
 }

@@ -46,7 +46,7 @@ func TestReadersNeverPassTheWritersView(t *testing.T) {
 	// versionParams maps each function's name to the positions of its parameters of type
 	// *state.Version.
 	versionParams := map[string][]int{}
-	sources := parseSources(t, ".")
+	sources := parseSources(t, ".", "internal/vm")
 	for _, file := range slices.Concat(sources, parseSources(t, "state")) {
 		for _, fn := range functionsOf(file) {
 			for i, typ := range parameterTypes(fn.Type.Params) {
@@ -59,7 +59,7 @@ func TestReadersNeverPassTheWritersView(t *testing.T) {
 	if len(versionParams["GetString"]) == 0 || len(versionParams["textOf"]) == 0 {
 		t.Fatalf("found only %v", versionParams)
 	}
-	queryTypes := []string{"*exec", "*vm", "*gopherVM", "host", "viewed", "*traversal", "*lua.LState", "*Querier", "*Version", "*state.Version"}
+	queryTypes := []string{"*exec", "*Thread", "*interp", "*gopherVM", "*Tracer", "Host", "viewed", "*traversal", "*lua.LState", "*Querier", "*Version", "*state.Version"}
 	for _, file := range sources {
 		for _, decl := range file.Decls {
 			ast.Inspect(decl, func(n ast.Node) bool {
@@ -130,11 +130,15 @@ func callsWithNilView(function ast.Node, takesView map[string][]int) (calls []st
 }
 
 // parseSources parses the Go files of a directory, except for tests.
-func parseSources(t *testing.T, dir string) (files []*ast.File) {
+func parseSources(t *testing.T, dirs ...string) (files []*ast.File) {
 	t.Helper()
-	names, err := filepath.Glob(filepath.Join(dir, "*.go"))
-	if err != nil || len(names) == 0 {
-		t.Fatalf("no sources in %s: %v", dir, err)
+	var names []string
+	for _, dir := range dirs {
+		found, err := filepath.Glob(filepath.Join(dir, "*.go"))
+		if err != nil || len(found) == 0 {
+			t.Fatalf("no sources in %s: %v", dir, err)
+		}
+		names = append(names, found...)
 	}
 	for _, name := range names {
 		if strings.HasSuffix(name, "_test.go") {

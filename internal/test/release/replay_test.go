@@ -112,7 +112,7 @@ func TestReplay(t *testing.T) {
 		for _, got := range replays {
 			for i, line := range want[len(want)-len(got):] {
 				if got[i] != line {
-					t.Fatalf("index, digest, steps, bytes, results:\n got %swant %sa change to an old machine version needs a quirk in luafsm/machine_quirks.go", got[i], line)
+					t.Fatalf("index, digest, steps, bytes, results:\n got %swant %sa change to an old machine version needs a quirk in luafsm/internal/quirk/quirk.go", got[i], line)
 				}
 			}
 		}
