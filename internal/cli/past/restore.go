@@ -190,9 +190,9 @@ func indexBeyond(l *backup.Listing, now time.Time) (index uint64) {
 		if a.End() == 0 {
 			continue
 		}
-		skip := restore.IndexesToSkip(a.Newest(), now) // large if the log clock is ahead
+		skip := backup.IndexesToSkip(a.Newest(), now) // large if the log clock is ahead
 		if len(a.Backups) > 0 {
-			skip = max(skip, restore.IndexesToSkip(oldestClock(a), now))
+			skip = max(skip, backup.IndexesToSkip(oldestClock(a), now))
 		}
 		index = max(index, a.End()+skip, a.End()) // the sum overflows only for an index that no restore accepts
 	}
