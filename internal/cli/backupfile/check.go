@@ -8,8 +8,8 @@ import (
 
 	"github.com/syncsh/syncsh/internal/cli/datadir"
 	"github.com/syncsh/syncsh/internal/cli/inspect"
+	"github.com/syncsh/syncsh/internal/history/restore"
 	"github.com/syncsh/syncsh/internal/server/backup"
-	"github.com/syncsh/syncsh/internal/server/restore"
 	"github.com/syncsh/syncsh/persist"
 )
 

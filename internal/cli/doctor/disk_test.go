@@ -77,7 +77,7 @@ func TestSpaceCountsOnlyNodeFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, path := range []string{data, link} {
-		if c := space(path, path); !strings.Contains(c.Seen, "3.0 KiB used by the node, 2.0 KiB by its history") {
+		if c := diskSpace(path, path); !strings.Contains(c.Seen, "3.0 KiB used by the node, 2.0 KiB by its history") {
 			t.Errorf("%s: %+v", path, c)
 		}
 	}

@@ -5,8 +5,8 @@ import (
 	"runtime/debug"
 	"time"
 
+	"github.com/syncsh/syncsh/internal/history/space"
 	"github.com/syncsh/syncsh/internal/server/memory"
-	"github.com/syncsh/syncsh/internal/server/offline"
 )
 
 const (
@@ -34,8 +34,8 @@ func (g *guard) check() error {
 	if time.Since(g.measured) < measureEvery {
 		return nil
 	}
-	if lacks(memory.Free, offline.Reserve()) {
-		return offline.Shortage()
+	if lacks(memory.Free, space.Reserve()) {
+		return space.Shortage()
 	}
 	g.measured = time.Now()
 	return nil

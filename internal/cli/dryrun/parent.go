@@ -12,9 +12,9 @@ import (
 	"syscall"
 
 	"github.com/syncsh/syncsh/internal/cli/clierr"
+	"github.com/syncsh/syncsh/internal/history/space"
 	"github.com/syncsh/syncsh/internal/lazyregexp"
 	"github.com/syncsh/syncsh/internal/server/memory"
-	"github.com/syncsh/syncsh/internal/server/offline"
 )
 
 // runInChild is like run, in a child process. An error must fail the dry run.
@@ -81,7 +81,7 @@ func (e earlyEnd) outcome() (outcome, error) {
 	case e.signal == syscall.SIGINT:
 		return outcome{}, clierr.ErrInterrupted
 	case e.signal == syscall.SIGKILL && e.kernelKilled, refusedMemory.MatchString(e.stderr):
-		return untried(offline.Shortage()), nil
+		return untried(space.Shortage()), nil
 	}
 	return outcome{}, fmt.Errorf("the trial on a copy of the state ended early: %v\n%s", e.err, e.stderr)
 }

@@ -7,7 +7,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/syncsh/syncsh/internal/server/offline"
+	"github.com/syncsh/syncsh/internal/history/space"
 )
 
 func init() {
@@ -23,6 +23,6 @@ func init() {
 func TestTrialRunsOutOfMemory(t *testing.T) {
 	t.Setenv(faultVariable, "exhaust")
 	inScene(t, func(s *scene) {
-		s.passes(migrating(""), "only the first step", "not all steps were tried: "+offline.ErrMemory.Error())
+		s.passes(migrating(""), "only the first step", "not all steps were tried: "+space.ErrMemory.Error())
 	})
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/startup"
 	"github.com/syncsh/syncsh/internal/cli/supervise"
 	"github.com/syncsh/syncsh/internal/cli/tty"
+	"github.com/syncsh/syncsh/internal/history/restore"
 	"github.com/syncsh/syncsh/internal/server/node"
-	"github.com/syncsh/syncsh/internal/server/restore"
 	"github.com/syncsh/syncsh/persist"
 	"github.com/syncsh/syncsh/raft"
 )

@@ -7,8 +7,8 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/command"
-	"github.com/syncsh/syncsh/internal/server/history"
-	"github.com/syncsh/syncsh/internal/server/restore"
+	"github.com/syncsh/syncsh/internal/history"
+	"github.com/syncsh/syncsh/internal/history/restore"
 	"github.com/syncsh/syncsh/internal/test/cluster"
 	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/internal/test/memnet"

@@ -13,8 +13,8 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/datadir"
 	"github.com/syncsh/syncsh/internal/cli/repl"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/history/restore"
 	"github.com/syncsh/syncsh/internal/server/backup"
-	"github.com/syncsh/syncsh/internal/server/restore"
 	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/raft"
 )

@@ -16,9 +16,9 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/backupfile"
 	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/history/restore"
 	"github.com/syncsh/syncsh/internal/server/backup"
 	"github.com/syncsh/syncsh/internal/server/backup/backuptest"
-	"github.com/syncsh/syncsh/internal/server/restore"
 	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/persist"
 )

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/internal/cli/clierr"
+	"github.com/syncsh/syncsh/internal/history"
 	"github.com/syncsh/syncsh/internal/server/backup"
-	"github.com/syncsh/syncsh/internal/server/history"
 	"github.com/syncsh/syncsh/internal/server/piece"
 	"github.com/syncsh/syncsh/persist"
 )

@@ -3,7 +3,7 @@ package rehearse
 import (
 	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/diag"
-	"github.com/syncsh/syncsh/internal/server/history"
+	"github.com/syncsh/syncsh/internal/history"
 )
 
 // These types are the output of `syncsh rehearse --json`.

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/syncsh/syncsh/internal/server/history"
+	"github.com/syncsh/syncsh/internal/history"
 )
 
 // redrawEvery is the interval between updates of the bar.

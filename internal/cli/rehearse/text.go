@@ -10,7 +10,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/render"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/diag"
-	"github.com/syncsh/syncsh/internal/server/history"
+	"github.com/syncsh/syncsh/internal/history"
 	"github.com/syncsh/syncsh/luafsm"
 )
 

@@ -1,5 +1,5 @@
 // Package rehearse decides whether a rehearsal passes, and writes the report of `syncsh rehearse`.
-// internal/server/history runs the rehearsal.
+// internal/history runs the rehearsal.
 package rehearse
 
 import (
@@ -9,7 +9,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/diag"
-	"github.com/syncsh/syncsh/internal/server/history"
+	"github.com/syncsh/syncsh/internal/history"
 	"github.com/syncsh/syncsh/luafsm"
 )
 

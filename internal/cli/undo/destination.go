@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/client"
-	"github.com/syncsh/syncsh/internal/server/history"
+	"github.com/syncsh/syncsh/internal/history"
 	"github.com/syncsh/syncsh/internal/server/piece"
 	"github.com/syncsh/syncsh/internal/sleep"
 	"github.com/syncsh/syncsh/raft"

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/syncsh/syncsh/internal/command"
-	"github.com/syncsh/syncsh/internal/server/history"
+	"github.com/syncsh/syncsh/internal/history"
 	"github.com/syncsh/syncsh/internal/test/effort"
 )
 

@@ -8,14 +8,14 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/internal/cli/tty"
-	"github.com/syncsh/syncsh/internal/server/offline"
+	"github.com/syncsh/syncsh/internal/history/space"
 	"github.com/syncsh/syncsh/persist"
 )
 
 const (
 	checkEvery = 20 * time.Millisecond
 
-	// The repair may use offline.Reserve, since it is brief and its size is known. Until then,
+	// The repair may use space.Reserve, since it is brief and its size is known. Until then,
 	// unknownRepairBytes must remain for what a comparison allocates between two checks.
 	unknownRepairBytes = 16 << 20
 	// sendCopies is the number of copies that the client makes of a repair.
@@ -43,8 +43,8 @@ func (g *memoryGuard) check() error {
 	if g.err != nil || time.Since(g.checked) < checkEvery {
 		return g.err
 	}
-	if measure(g.free, offline.Reserve()) < offline.Reserve() {
-		g.err = offline.Shortage()
+	if measure(g.free, space.Reserve()) < space.Reserve() {
+		g.err = space.Shortage()
 	}
 	g.checked = time.Now()
 	return g.err

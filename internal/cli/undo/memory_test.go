@@ -4,7 +4,7 @@ import (
 	"runtime"
 	"testing"
 
-	"github.com/syncsh/syncsh/internal/server/offline"
+	"github.com/syncsh/syncsh/internal/history/space"
 	"github.com/syncsh/syncsh/internal/test/effort"
 )
 
@@ -38,7 +38,7 @@ func TestLargeRepairs(t *testing.T) {
 		{"one is refused unless three copies fit, and may use the reserve", func(s *scene) {
 			s.storeMegabytes(6)
 			o := s.options(s.exec(`bank.large = nil`))
-			o.FreeMemory = func() int64 { return offline.Reserve() + 1e6 }
+			o.FreeMemory = func() int64 { return space.Reserve() + 1e6 }
 			o.SpareMemory = func() int64 { return 17 << 20 }
 			s.expectRefusal(o, "the repair needs at least 18")
 			o.SpareMemory = func() int64 { return 19 << 20 }

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/syncsh/syncsh/internal/server/undo"
+	"github.com/syncsh/syncsh/internal/history/undo"
 	"github.com/syncsh/syncsh/internal/test/effort"
 )
 

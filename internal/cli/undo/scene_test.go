@@ -17,8 +17,8 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/history/undo"
 	"github.com/syncsh/syncsh/internal/server/node"
-	"github.com/syncsh/syncsh/internal/server/undo"
 	"github.com/syncsh/syncsh/internal/test/cluster"
 	"github.com/syncsh/syncsh/persist"
 )

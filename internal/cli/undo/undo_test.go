@@ -18,9 +18,9 @@ import (
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/cli/hold"
 	"github.com/syncsh/syncsh/internal/cli/load"
-	"github.com/syncsh/syncsh/internal/server/history"
+	"github.com/syncsh/syncsh/internal/history"
+	"github.com/syncsh/syncsh/internal/history/space"
 	"github.com/syncsh/syncsh/internal/server/node"
-	"github.com/syncsh/syncsh/internal/server/offline"
 	"github.com/syncsh/syncsh/internal/test/cluster"
 	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/internal/test/fault"
@@ -357,7 +357,7 @@ func TestShortOfMemory(t *testing.T) {
 		{"not because of the state's size", func(s *scene) {
 			s.exec(`bank.large = string.rep("x", 4e6)`)
 			o := s.options(s.call("bank:add", "ann", 500))
-			o.FreeMemory = func() int64 { return offline.Reserve() + 2e6 }
+			o.FreeMemory = func() int64 { return space.Reserve() + 2e6 }
 			s.mustUndo(o)
 		}},
 		{"later", func(s *scene) {
@@ -365,10 +365,10 @@ func TestShortOfMemory(t *testing.T) {
 			free := int64(1 << 40)
 			o.FreeMemory = func() int64 { return free }
 			o.Out = afterPlan(func() {
-				free = offline.Reserve() - 1
+				free = space.Reserve() - 1
 				time.Sleep(time.Second)
 			})
-			if _, err := s.undo(o); !errors.Is(err, offline.ErrMemory) {
+			if _, err := s.undo(o); !errors.Is(err, space.ErrMemory) {
 				s.t.Errorf("the undo returned %v", err)
 			}
 			s.expect("bank.cents.ann", "1500")

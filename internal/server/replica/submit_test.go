@@ -493,7 +493,7 @@ func TestNewLeadersClock(t *testing.T) {
 }
 
 // Timestamps in the log never decrease, even if a new leader has not yet applied the latest
-// entries. internal/server/history relies on that to search the log by time.
+// entries. internal/history relies on that to search the log by time.
 func TestTimestampsNeverDecrease(t *testing.T) {
 	const hour = 3_600_000
 	o := newTestReplica(t, 3)

@@ -10,7 +10,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/diag"
-	"github.com/syncsh/syncsh/internal/server/history"
+	"github.com/syncsh/syncsh/internal/history"
 	"github.com/syncsh/syncsh/persist"
 	"github.com/syncsh/syncsh/raft"
 )

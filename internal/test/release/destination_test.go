@@ -4,8 +4,8 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/syncsh/syncsh/internal/history"
 	"github.com/syncsh/syncsh/internal/server/backup"
-	"github.com/syncsh/syncsh/internal/server/history"
 )
 
 // A stored backup destination has one span, and its log replays to the digest in its last frame. The one

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
+	serverhistory "github.com/syncsh/syncsh/internal/history"
 	"github.com/syncsh/syncsh/internal/server/backup"
 	"github.com/syncsh/syncsh/internal/server/backup/backuptest"
-	serverhistory "github.com/syncsh/syncsh/internal/server/history"
 	"github.com/syncsh/syncsh/internal/wire"
 	"github.com/syncsh/syncsh/persist"
 	"github.com/syncsh/syncsh/raft"

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/syncsh/syncsh/internal/diag"
-	"github.com/syncsh/syncsh/internal/server/offline"
+	"github.com/syncsh/syncsh/internal/history/space"
 	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/persist"
 	"github.com/syncsh/syncsh/raft"
@@ -74,7 +74,7 @@ func (p *Past) checkAgainstNext(ctx context.Context, at raft.Index) (verified bo
 			continue
 		}
 		snapshot, err := p.restore(next)
-		if errors.Is(err, offline.ErrMemory) { // no other snapshot would fit either
+		if errors.Is(err, space.ErrMemory) { // no other snapshot would fit either
 			break
 		}
 		if err != nil {

@@ -3,7 +3,7 @@ package history
 import (
 	"context"
 
-	"github.com/syncsh/syncsh/internal/server/offline"
+	"github.com/syncsh/syncsh/internal/history/space"
 	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/raft"
 )
@@ -20,7 +20,7 @@ func (p *Past) Before(ctx context.Context, index uint64) (*luafsm.Machine, error
 
 // Copy returns a second machine with m's state. The two share the memory of most data that neither changes.
 func (p *Past) Copy(m *luafsm.Machine) (*luafsm.Machine, error) {
-	return p.CopyChecked(m, offline.Check)
+	return p.CopyChecked(m, space.Check)
 }
 
 // CopyChecked is like Copy, but calls check now and then, and returns its first error.

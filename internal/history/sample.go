@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/syncsh/syncsh/internal/command"
-	"github.com/syncsh/syncsh/internal/server/offline"
+	"github.com/syncsh/syncsh/internal/history/space"
 	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/raft"
 )
@@ -126,7 +126,7 @@ func (p *Past) runFirst(ctx context.Context, t *tally, call original, deploys ..
 	e := call.entry
 	options := p.options()
 	options.Packed = false // the copy is gone before it would pay to pack what the migration writes
-	second, err := call.before.Clone(options, offline.Check)
+	second, err := call.before.Clone(options, space.Check)
 	if err != nil {
 		return nil, err
 	}

@@ -9,7 +9,7 @@ import (
 	"github.com/syncsh/syncsh/internal/api"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
-	"github.com/syncsh/syncsh/internal/server/offline"
+	"github.com/syncsh/syncsh/internal/history/space"
 	"github.com/syncsh/syncsh/internal/wire"
 	"github.com/syncsh/syncsh/luafsm"
 )
@@ -27,7 +27,7 @@ type Node struct {
 func NewNode(name string, v *luafsm.Version, print func(object, text string)) *Node {
 	q := luafsm.NewQuerier()
 	q.Clock, q.Print = v.QueryClock(), print
-	q.HasSpare = offline.HasSpare
+	q.HasSpare = space.HasSpare
 	return &Node{name: name, version: v, querier: q}
 }
 

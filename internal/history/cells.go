@@ -11,8 +11,8 @@ import (
 	lua "github.com/yuin/gopher-lua"
 
 	"github.com/syncsh/syncsh/internal/codec"
+	"github.com/syncsh/syncsh/internal/history/space"
 	"github.com/syncsh/syncsh/internal/server/memory"
-	"github.com/syncsh/syncsh/internal/server/offline"
 )
 
 // cells are a column's values in one state, in the order of their rows. They are kept in pages, which may be on the
@@ -34,7 +34,7 @@ type cells struct {
 
 type cellPage struct {
 	first row
-	blob  *offline.Blob
+	blob  *space.Blob
 }
 
 const cellPageBytes = 32 << 10
@@ -76,7 +76,7 @@ func (c *cells) endPage() {
 		c.open = nil
 		return
 	}
-	blob, err := offline.NewBlob(c.open)
+	blob, err := space.NewBlob(c.open)
 	if err != nil {
 		panic(shortage{err})
 	}

@@ -8,8 +8,8 @@ import (
 	"slices"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/history/space"
 	"github.com/syncsh/syncsh/internal/lua/lint"
-	"github.com/syncsh/syncsh/internal/server/offline"
 	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/raft"
 )
@@ -398,7 +398,7 @@ func deployWhole(ctx context.Context, m *luafsm.Machine, scripts []command.Scrip
 
 // unlessRejected returns an error of deployWhole, or nil if the scripts are its cause.
 func unlessRejected(ctx context.Context, err error) error {
-	if errors.Is(err, offline.ErrMemory) {
+	if errors.Is(err, space.ErrMemory) {
 		return err
 	}
 	return ctx.Err()

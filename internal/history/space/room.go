@@ -1,4 +1,4 @@
-// Package offline gives memory and disk space to the commands that hold a state outside a node, such as
+// Package space gives memory and disk space to the commands that hold a state outside a node, such as
 // restore, at and undo.
 //
 // A command's memory follows what its process has, and not the size of the state or the memory of the cluster.
@@ -7,7 +7,7 @@
 //
 // A failed write to that file is no error, since the data may still fit in memory. So whoever builds a state must call
 // Check regularly, or read its dump through a Reader.
-package offline
+package space
 
 import (
 	"runtime/debug"

@@ -6,8 +6,8 @@ import (
 	"math"
 	"time"
 
+	"github.com/syncsh/syncsh/internal/history/space"
 	"github.com/syncsh/syncsh/internal/server/backup"
-	"github.com/syncsh/syncsh/internal/server/offline"
 	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/persist"
 	"github.com/syncsh/syncsh/raft"
@@ -25,17 +25,17 @@ func (r *rebase) persistOptions() persist.Options {
 
 // rewrite implements persist.Options.Rewrite.
 func (r *rebase) rewrite(snapshot io.Reader, entries []raft.Entry) (raft.Index, func(io.Writer) error, error) {
-	o := offline.PackedOptions()
+	o := space.PackedOptions()
 	m := luafsm.New(o)
 	if snapshot != nil {
 		var err error
-		if m, err = luafsm.Restore(offline.Reader(snapshot), o); err != nil {
+		if m, err = luafsm.Restore(space.Reader(snapshot), o); err != nil {
 			return 0, nil, err
 		}
 	}
 	for _, e := range entries {
 		m.Apply(e, &luafsm.Results{Each: func(int, []byte) {}})
-		if err := cmp.Or(m.Err(), offline.Check()); err != nil {
+		if err := cmp.Or(m.Err(), space.Check()); err != nil {
 			return 0, nil, err
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/syncsh/syncsh/internal/command"
-	"github.com/syncsh/syncsh/internal/server/history"
+	"github.com/syncsh/syncsh/internal/history"
 )
 
 // A selection is never turned into a list of indexes. Find only keeps its first call, and the

@@ -6,7 +6,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/syncsh/syncsh/internal/server/offline"
+	"github.com/syncsh/syncsh/internal/history/space"
 	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/persist"
 	"github.com/syncsh/syncsh/raft"
@@ -228,12 +228,12 @@ func (r *Report) load(file string, meta raft.SnapshotMeta, open func() (*persist
 		return err
 	}
 	defer snapshot.Close()
-	m, err := luafsm.Restore(offline.Reader(snapshot), offline.PackedOptions())
+	m, err := luafsm.Restore(space.Reader(snapshot), space.PackedOptions())
 	if err == nil {
 		_, err = io.Copy(io.Discard, snapshot) // only the end of the file shows that it is complete
 	}
 	switch {
-	case errors.Is(err, persist.ErrDamage), errors.Is(err, offline.ErrMemory):
+	case errors.Is(err, persist.ErrDamage), errors.Is(err, space.ErrMemory):
 		return err
 	case err != nil:
 		return &persist.DamageError{File: file, Reason: err.Error()}

@@ -1,4 +1,4 @@
-package offline
+package space
 
 import (
 	"path/filepath"

@@ -9,7 +9,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/diag"
-	"github.com/syncsh/syncsh/internal/server/offline"
+	"github.com/syncsh/syncsh/internal/history/space"
 	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/persist"
 	"github.com/syncsh/syncsh/raft"
@@ -148,14 +148,14 @@ func (p *Past) HasAfter(index uint64) bool {
 
 // options returns the options for one more machine.
 func (p *Past) options() luafsm.Options {
-	o := offline.Options()
+	o := space.Options()
 	o.Memo = p.memo
 	o.Packed = p.packs
 	return o
 }
 
 // interruption returns the reason why a replay must end early, if any.
-func interruption(ctx context.Context) error { return cmp.Or(ctx.Err(), offline.Check()) }
+func interruption(ctx context.Context) error { return cmp.Or(ctx.Err(), space.Check()) }
 
 // start returns a state machine restored from the newest snapshot at or before the given
 // index. With no such snapshot, it returns an empty machine if the log starts at index 1.
@@ -170,7 +170,7 @@ func (p *Past) start(at raft.Index) (*luafsm.Machine, error) {
 			p.at = header
 			return m, nil
 		}
-		if errors.Is(err, offline.ErrMemory) || errors.Is(err, context.Canceled) {
+		if errors.Is(err, space.ErrMemory) || errors.Is(err, context.Canceled) {
 			return nil, err
 		}
 		first = errors.Join(first, err) // deleted or corrupt: try an older one
@@ -211,7 +211,7 @@ func (p *Past) restoreWithHeader(s raft.SnapshotMeta) (m *luafsm.Machine, header
 	if err == nil {
 		defer r.Close()
 		header = r.Meta()
-		m, err = luafsm.Restore(offline.Reader(r), p.options())
+		m, err = luafsm.Restore(space.Reader(r), p.options())
 	}
 	if err == nil && p.files.archive != nil {
 		err = p.checkBackup(r, m)

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/syncsh/syncsh/internal/command"
-	"github.com/syncsh/syncsh/internal/server/history"
+	"github.com/syncsh/syncsh/internal/history"
 )
 
 // findFixes gives each deploy of the mistake its fix, and looks up the scripts of those.
