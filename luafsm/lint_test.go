@@ -1,7 +1,7 @@
 package luafsm_test
 
 import (
-	"github.com/syncsh/syncsh/internal/lua/lint"
+	"github.com/syncsh/syncsh/internal/lint"
 	"github.com/syncsh/syncsh/luafsm"
 )
 

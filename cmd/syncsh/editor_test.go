@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/internal/command"
-	"github.com/syncsh/syncsh/internal/lua/lint"
+	"github.com/syncsh/syncsh/internal/lint"
 	"github.com/syncsh/syncsh/internal/test/effort"
 )
 

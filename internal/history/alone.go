@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/syncsh/syncsh/internal/command"
-	"github.com/syncsh/syncsh/internal/lua/lint"
+	"github.com/syncsh/syncsh/internal/lint"
 	"github.com/syncsh/syncsh/raft"
 )
 

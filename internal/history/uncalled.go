@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/syncsh/syncsh/internal/command"
-	"github.com/syncsh/syncsh/internal/lua/lint"
+	"github.com/syncsh/syncsh/internal/lint"
 )
 
 // withDependents returns the names of the given scripts, and of the deployed scripts that

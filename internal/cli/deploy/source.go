@@ -9,7 +9,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/api"
 	"github.com/syncsh/syncsh/internal/command"
-	"github.com/syncsh/syncsh/internal/lua/lint"
+	"github.com/syncsh/syncsh/internal/lint"
 )
 
 // ScriptOf returns the script that defines the named object. If name is empty, it returns

@@ -18,7 +18,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lazyregexp"
-	"github.com/syncsh/syncsh/internal/lua/lint"
+	"github.com/syncsh/syncsh/internal/lint"
 )
 
 // reloadPeriod is how often script files are checked for changes. A change is deployed only

@@ -7,7 +7,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/cli/dialect"
 	"github.com/syncsh/syncsh/internal/diag"
-	"github.com/syncsh/syncsh/internal/lua/lint"
+	"github.com/syncsh/syncsh/internal/lint"
 )
 
 // DefinitionOf returns the first line of a Lua function.

@@ -7,7 +7,7 @@ import (
 	"github.com/syncsh/syncsh/internal/access"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
-	"github.com/syncsh/syncsh/internal/lua/lint"
+	"github.com/syncsh/syncsh/internal/lint"
 	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/raft"
