@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"github.com/syncsh/syncsh/internal/cli/clierr"
-	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/shell/luatext"
 )
 
 func TestExitCodes(t *testing.T) {

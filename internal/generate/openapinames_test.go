@@ -7,9 +7,9 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/signature"
+	"github.com/syncsh/syncsh/internal/shell/shelltest"
 )
 
 // Classes keep their names, even those that a code generator would also derive from the rest of the document.

@@ -3,7 +3,7 @@ package deploy
 import (
 	"testing"
 
-	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
+	"github.com/syncsh/syncsh/internal/shell/shelltest"
 )
 
 func TestSource(t *testing.T) {

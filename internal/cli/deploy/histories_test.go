@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/jsonvalue"
+	"github.com/syncsh/syncsh/internal/shell/shelltest"
 	"github.com/syncsh/syncsh/internal/wire"
 )
 

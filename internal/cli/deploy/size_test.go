@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/shell/shelltest"
 )
 
 // An oversized file fails the deploy of its directory if it would be a part of it, and only then.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/cli/scan"
-	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/shell/shelltest"
 )
 
 // tallyScript defines the object "tally", which expects to receive the rows 1, 2, 3 and so on, in

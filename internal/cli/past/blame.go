@@ -7,9 +7,9 @@ import (
 	"strings"
 
 	"github.com/syncsh/syncsh/client"
-	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/history"
+	"github.com/syncsh/syncsh/internal/shell/luatext"
 	"github.com/syncsh/syncsh/luafsm"
 )
 

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/cli/render"
 	"github.com/syncsh/syncsh/internal/cli/repl"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/shell/luatext"
 )
 
 // A TracedCall is the result of "syncsh trace".

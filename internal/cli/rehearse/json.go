@@ -1,9 +1,9 @@
 package rehearse
 
 import (
-	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/diag"
 	"github.com/syncsh/syncsh/internal/history"
+	"github.com/syncsh/syncsh/internal/shell/luatext"
 )
 
 // These types are the output of `syncsh rehearse --json`.

@@ -6,11 +6,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/cli/render"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/diag"
 	"github.com/syncsh/syncsh/internal/history"
+	"github.com/syncsh/syncsh/internal/shell/luatext"
 	"github.com/syncsh/syncsh/luafsm"
 )
 

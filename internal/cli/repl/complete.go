@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/lua/luatoken"
+	"github.com/syncsh/syncsh/internal/shell"
 )
 
 // completeMax bounds the number of completions that the Tab key offers.

@@ -6,10 +6,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/syncsh/syncsh/internal/cli/luatext"
-	"github.com/syncsh/syncsh/internal/cli/shell"
-	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/shell"
+	"github.com/syncsh/syncsh/internal/shell/luatext"
+	"github.com/syncsh/syncsh/internal/shell/shelltest"
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/syncsh/syncsh/internal/cli/clierr"
-	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/shell"
 )
 
 const execCommand = ".exec "

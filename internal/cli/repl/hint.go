@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/syncsh/syncsh/internal/cli/luatext"
-	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/shell"
+	"github.com/syncsh/syncsh/internal/shell/luatext"
 )
 
 // Paint implements readline.Painter: it highlights the current line and adds a hint below

@@ -3,9 +3,9 @@ package repl
 import (
 	"testing"
 
-	"github.com/syncsh/syncsh/internal/cli/luatext"
-	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
 	"github.com/syncsh/syncsh/internal/cli/tty"
+	"github.com/syncsh/syncsh/internal/shell/luatext"
+	"github.com/syncsh/syncsh/internal/shell/shelltest"
 )
 
 func TestHint(t *testing.T) {

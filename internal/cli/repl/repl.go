@@ -16,11 +16,11 @@ import (
 	"golang.org/x/term"
 
 	"github.com/syncsh/syncsh/client"
-	"github.com/syncsh/syncsh/internal/cli/luatext"
-	"github.com/syncsh/syncsh/internal/cli/shell"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/diag"
+	"github.com/syncsh/syncsh/internal/shell"
+	"github.com/syncsh/syncsh/internal/shell/luatext"
 )
 
 // Config configures Run.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/syncsh/syncsh/internal/cli/luatext"
+	"github.com/syncsh/syncsh/internal/shell/luatext"
 )
 
 const tillScript = `---@alias Coin 1|2

@@ -7,12 +7,12 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/client"
-	"github.com/syncsh/syncsh/internal/cli/luatext"
-	"github.com/syncsh/syncsh/internal/cli/shell"
-	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/server/service"
+	"github.com/syncsh/syncsh/internal/shell"
+	"github.com/syncsh/syncsh/internal/shell/luatext"
+	"github.com/syncsh/syncsh/internal/shell/shelltest"
 	"github.com/syncsh/syncsh/internal/test/effort"
 )
 

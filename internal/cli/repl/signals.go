@@ -14,7 +14,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/syncsh/syncsh/internal/cli/clierr"
-	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/shell"
 )
 
 // exitSignalled is added to a signal's number to form the conventional exit code.

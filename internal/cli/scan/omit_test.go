@@ -9,12 +9,12 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/cli/importexport"
-	"github.com/syncsh/syncsh/internal/cli/records"
 	"github.com/syncsh/syncsh/internal/cli/repl"
 	"github.com/syncsh/syncsh/internal/cli/scan"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/server/service"
+	"github.com/syncsh/syncsh/internal/shell/records"
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/syncsh/syncsh/internal/cli/repl"
-	"github.com/syncsh/syncsh/internal/cli/shell"
-	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
+	"github.com/syncsh/syncsh/internal/shell"
+	"github.com/syncsh/syncsh/internal/shell/shelltest"
 )
 
 // piped returns the output and the error of a prompt's input, with single spaces.

@@ -5,9 +5,9 @@ import (
 	"slices"
 
 	"github.com/syncsh/syncsh/client"
-	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/jsonvalue"
+	"github.com/syncsh/syncsh/internal/shell/luatext"
 )
 
 // A jsonLine is the JSON form of a watch event, or of one of its changes.

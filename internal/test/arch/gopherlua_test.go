@@ -33,7 +33,7 @@ func TestGopherLuaVersion(t *testing.T) {
 		}
 	}
 	if !slices.Equal(got, []string{reviewed}) {
-		t.Errorf("go.mod has %q, want %q; compare jumpTable in gopher-lua's vm.go with handlers in internal/cli/luatable/vm.go, "+
+		t.Errorf("go.mod has %q, want %q; compare jumpTable in gopher-lua's vm.go with handlers in internal/shell/luatable/vm.go, "+
 			"and then update this test", got, reviewed)
 	}
 }

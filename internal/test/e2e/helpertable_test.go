@@ -153,7 +153,7 @@ func (c *cluster) buildContenders(dir string) map[string][]string {
 	}
 	for file, changes := range map[string][]string{
 		"../../../client/waiter.go": {"pause := w.interval", "pause := time.Hour"},
-		"../../cli/shell/watchwait.go": {
+		"../../shell/watchwait.go": {
 			"signalWaitMax = 5 * time.Second", "signalWaitMax = time.Hour", "min(max(2*n.pause, lookMin), lookMax)", "time.Hour",
 		},
 	} {

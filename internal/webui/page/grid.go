@@ -8,11 +8,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/syncsh/syncsh/internal/cli/luatext"
-	"github.com/syncsh/syncsh/internal/cli/records"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/shell/luatext"
+	"github.com/syncsh/syncsh/internal/shell/records"
 )
 
 const (

@@ -5,8 +5,8 @@ import (
 	"errors"
 
 	"github.com/syncsh/syncsh/client"
-	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/shell/luatext"
 	"github.com/syncsh/syncsh/internal/wire"
 )
 

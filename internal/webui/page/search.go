@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/syncsh/syncsh/internal/cli/records"
 	"github.com/syncsh/syncsh/internal/cli/scan"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/shell/records"
 	"github.com/syncsh/syncsh/internal/wire"
 )
 

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/syncsh/syncsh/internal/cli/shell"
+	"github.com/syncsh/syncsh/internal/shell"
 )
 
 // A Hint holds the help and completions for partially typed input.

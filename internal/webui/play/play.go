@@ -11,9 +11,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/syncsh/syncsh/internal/cli/luatext"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/signature"
+	"github.com/syncsh/syncsh/internal/shell/luatext"
 	"github.com/syncsh/syncsh/internal/sim/lab"
 	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/raft"

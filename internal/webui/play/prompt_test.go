@@ -11,8 +11,8 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
-	"github.com/syncsh/syncsh/internal/cli/shell"
-	"github.com/syncsh/syncsh/internal/cli/shell/shelltest"
+	"github.com/syncsh/syncsh/internal/shell"
+	"github.com/syncsh/syncsh/internal/shell/shelltest"
 	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/scripts"
 )
