@@ -13,8 +13,8 @@ import (
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/cli/bench"
 	"github.com/syncsh/syncsh/internal/cli/doctor"
+	"github.com/syncsh/syncsh/internal/cli/interrupt"
 	"github.com/syncsh/syncsh/internal/cli/render"
-	"github.com/syncsh/syncsh/internal/cli/repl"
 	"github.com/syncsh/syncsh/internal/cli/status"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/shell/luatext"
@@ -62,7 +62,7 @@ no longer responds at the end.`,
 			if bar != nil {
 				o.Progress = func(p bench.Progress) { showBench(bar, o.Duration, p) }
 			}
-			return repl.Interruptible(cmd.Context(), func(ctx context.Context) error {
+			return interrupt.Run(cmd.Context(), func(ctx context.Context) error {
 				for _, text := range addressWarnings(ctx, conf) {
 					warn(cmd, text)
 				}

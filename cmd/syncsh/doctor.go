@@ -8,8 +8,8 @@ import (
 
 	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/cli/doctor"
+	"github.com/syncsh/syncsh/internal/cli/interrupt"
 	"github.com/syncsh/syncsh/internal/cli/render"
-	"github.com/syncsh/syncsh/internal/cli/repl"
 	"github.com/syncsh/syncsh/internal/cli/target"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 )
@@ -66,7 +66,7 @@ is skipped.`,
 		if o.Expected = cluster.named; o.Expected && !fs.Changed("addr") {
 			o.Addr = ""
 		}
-		return repl.Interruptible(cmd.Context(), func(ctx context.Context) error {
+		return interrupt.Run(cmd.Context(), func(ctx context.Context) error {
 			report := doctor.Run(ctx, o)
 			if ctx.Err() != nil {
 				return clierr.ErrInterrupted

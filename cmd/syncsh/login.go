@@ -13,7 +13,7 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/cli/clierr"
-	"github.com/syncsh/syncsh/internal/cli/repl"
+	"github.com/syncsh/syncsh/internal/cli/interrupt"
 	"github.com/syncsh/syncsh/internal/cli/target"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/textfile"
@@ -70,7 +70,7 @@ the default, and -c syncsh://USER@HOST selects another. SYNCSH_CONNECT and
 				warn(cmd, "commands don't use the saved login by default while "+variable+" is set")
 			}
 		}
-		return repl.Interruptible(cmd.Context(), func(ctx context.Context) error {
+		return interrupt.Run(cmd.Context(), func(ctx context.Context) error {
 			t, err := change(ctx, strings.Join(args, ""))
 			if err != nil {
 				return asInterrupted(ctx, err)

@@ -13,7 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/syncsh/syncsh/internal/cli/repl"
+	"github.com/syncsh/syncsh/internal/cli/interrupt"
 	"github.com/syncsh/syncsh/internal/cli/startup"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/server/node"
@@ -57,7 +57,7 @@ host.`,
 			if err != nil {
 				return startup.Error(err)
 			}
-			return repl.Interruptible(cmd.Context(), func(ctx context.Context) error {
+			return interrupt.Run(cmd.Context(), func(ctx context.Context) error {
 				secret := rand.Text()
 				at := fmt.Sprintf("http://%s/#%s", l.Addr(), secret)
 				fmt.Fprintf(tty.Stdout, "%s\nPress Ctrl-C to stop.\n", at)

@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/cli/interrupt"
 	"github.com/syncsh/syncsh/internal/cli/repl"
 )
 
@@ -25,7 +26,7 @@ prompt, each value is printed on its own line, and the first error ends the run.
 	cmd.Flags().StringVar(&data, "data", "", "data directory of a node on this host, for .at and .blame")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		var c *client.Client
-		err := repl.Interruptible(cmd.Context(), func(ctx context.Context) (err error) {
+		err := interrupt.Run(cmd.Context(), func(ctx context.Context) (err error) {
 			c, err = f.dial(ctx)
 			return asInterrupted(ctx, err)
 		})

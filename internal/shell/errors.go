@@ -24,11 +24,6 @@ var (
 	ErrClosed = errors.New("session closed")
 )
 
-// ExitError is returned when client code called exit.
-type ExitError struct{ Code int }
-
-func (e *ExitError) Error() string { return fmt.Sprintf("exit %d", e.Code) }
-
 // errorObject converts a failed call's error to a Lua table with the fields code, message,
 // value, index, traceback and other_cluster. If the script raised a table, its fields are
 // accessible too.

@@ -12,6 +12,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 
 	"github.com/syncsh/syncsh/internal/api"
+	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/diag"
 	"github.com/syncsh/syncsh/internal/lua/luacode"
@@ -596,7 +597,7 @@ func (s *Session) luaExit(l *lua.LState) int {
 	code := exitCode(l)
 	if err := s.unawaited.err(); code == 0 && err != nil {
 		s.failed.CompareAndSwap(nil, &err)
-	} else if !s.exit.CompareAndSwap(nil, &ExitError{code}) && *s.exit.Load() != (ExitError{code}) {
+	} else if !s.exit.CompareAndSwap(nil, &clierr.ExitError{code}) && *s.exit.Load() != (clierr.ExitError{code}) {
 		s.warn(l, diag.LostError, "exit: the code %d is ignored, because the script is already exiting", code)
 	}
 	s.finishChanges()

@@ -63,7 +63,7 @@ type Session struct {
 	cancel context.CancelFunc
 	main   *Process
 	done   chan struct{} // closed when the scheduler exits
-	exit   atomic.Pointer[ExitError]
+	exit   atomic.Pointer[clierr.ExitError]
 	failed atomic.Pointer[error] // the uncaught error that ended the session, if any
 
 	// These options may be changed at any time.
@@ -152,7 +152,7 @@ func (s *Session) Config() Config { return s.conf }
 // Done returns a channel that is closed when the session ends. See also Err.
 func (s *Session) Done() <-chan struct{} { return s.done }
 
-// Err returns an *ExitError if client code called exit, the error from a timer or callback
+// Err returns an *clierr.ExitError if client code called exit, the error from a timer or callback
 // that ended the session, or nil.
 func (s *Session) Err() error {
 	if e := s.exit.Load(); e != nil {

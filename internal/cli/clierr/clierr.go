@@ -18,3 +18,8 @@ func (e *UsageError) Error() string { return e.Text }
 func Usagef(format string, args ...any) error {
 	return &UsageError{Text: fmt.Sprintf(format, args...)}
 }
+
+// ExitError is returned when client code called exit, or a signal ends the command.
+type ExitError struct{ Code int }
+
+func (e *ExitError) Error() string { return fmt.Sprintf("exit %d", e.Code) }

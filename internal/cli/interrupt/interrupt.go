@@ -1,4 +1,4 @@
-// Package interrupt lets Ctrl-C end a command during a long computation that takes no context.
+// Package interrupt lets Ctrl-C, SIGTERM and SIGHUP end a command in good order.
 package interrupt
 
 import "context"

@@ -11,7 +11,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/backupfile"
 	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/cli/datadir"
-	"github.com/syncsh/syncsh/internal/cli/repl"
+	"github.com/syncsh/syncsh/internal/cli/interrupt"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/history/restore"
 	"github.com/syncsh/syncsh/internal/server/backup"
@@ -38,7 +38,7 @@ type RestorePoint struct {
 func PrepareRestore(ctx context.Context, r RestoreRequest, o *restore.Options) (point RestorePoint, err error) {
 	point.Remove = func() {}
 	chosen := false
-	err = repl.Interruptible(ctx, func(ctx context.Context) (err error) {
+	err = interrupt.Run(ctx, func(ctx context.Context) (err error) {
 		defer func() {
 			if errors.Is(err, context.Canceled) {
 				err = clierr.ErrInterrupted

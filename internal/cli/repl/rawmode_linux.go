@@ -13,9 +13,3 @@ func typedAhead(fd int) bool {
 	n, err := unix.Poll([]unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}, 0)
 	return err != nil || n > 0
 }
-
-// inForeground reports whether the process is in the terminal's foreground process group.
-func inForeground(fd int) bool {
-	group, err := unix.IoctlGetUint32(fd, unix.TIOCGPGRP)
-	return err == nil && int(group) == unix.Getpgrp()
-}

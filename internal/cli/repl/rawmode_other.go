@@ -4,6 +4,3 @@ package repl
 
 // typedAhead returns false: only Linux turns a pending Ctrl-D into a zero byte.
 func typedAhead(int) bool { return false }
-
-// inForeground assumes that the process may change the terminal.
-func inForeground(int) bool { return true }

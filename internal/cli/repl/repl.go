@@ -16,6 +16,8 @@ import (
 	"golang.org/x/term"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/cli/clierr"
+	"github.com/syncsh/syncsh/internal/cli/interrupt"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/diag"
@@ -63,7 +65,7 @@ func Run(ctx context.Context, conf Config) error {
 	s := shell.New(shell.Config{Cluster: conf.Node, User: conf.User, Timeout: conf.Timeout, Mode: conf.Mode, JSON: conf.JSON, Out: tty.Stdout, Err: tty.Stderr})
 	c := NewConsole(s, conf.Node, "stdin", conf.Extra)
 	c.SQL = conf.SQL
-	return Interruptible(ctx, func(ctx context.Context) error {
+	return interrupt.Run(ctx, func(ctx context.Context) error {
 		defer s.Close() // it waits for cleanups, which a pair of signals must not cut short
 		if err := dotAs(ctx, c, conf.As); err != nil {
 			return err
@@ -82,8 +84,8 @@ type terminal struct {
 	cells   cells
 	typed   []string // lines of the current, incomplete input
 	prompt  atomic.Pointer[string]
-	more    atomic.Bool                     // show the continuation prompt
-	ended   atomic.Pointer[shell.ExitError] // set when a signal ends the REPL
+	more    atomic.Bool                      // show the continuation prompt
+	ended   atomic.Pointer[clierr.ExitError] // set when a signal ends the REPL
 	colours bool
 
 	question atomic.Pointer[string] // replaces the prompt while the REPL asks for confirmation
@@ -126,7 +128,7 @@ func runTerminal(ctx context.Context, conf Config) error {
 	s := shell.New(shell.Config{Cluster: conf.Node, User: conf.User, Timeout: conf.Timeout, Mode: conf.Mode, JSON: conf.JSON, Out: t.out, Err: t.err, KeepGoing: true,
 		Pretty: &luatext.Pretty{Width: screenWidth, Colours: t.colours && !redirected}})
 	defer func() { // Close can block on a timer's external command; let a second signal force an exit
-		_ = Interruptible(ctx, func(context.Context) error { s.Close(); return nil })
+		_ = interrupt.Run(ctx, func(context.Context) error { s.Close(); return nil })
 	}()
 	t.console = NewConsole(s, conf.Node, "input", conf.Extra)
 	t.console.SQL = conf.SQL
@@ -155,7 +157,7 @@ func runTerminal(ctx context.Context, conf Config) error {
 		go t.console.reloader.run(ctx)
 	}
 	signaled := make(chan os.Signal, 1)
-	if signals := endSignals(); len(signals) > 0 {
+	if signals := interrupt.EndSignals(); len(signals) > 0 {
 		signal.Notify(signaled, signals...)
 	}
 	defer signal.Stop(signaled)
@@ -163,7 +165,7 @@ func runTerminal(ctx context.Context, conf Config) error {
 		select {
 		case <-s.Done():
 		case signal := <-signaled:
-			t.ended.Store(signalExit(signal))
+			t.ended.Store(interrupt.Exit(signal))
 		case <-ctx.Done():
 		}
 		rl.Close()
@@ -313,7 +315,7 @@ func (t *terminal) loop(ctx context.Context, s *shell.Session) error {
 			return nil
 		}
 		var more bool
-		err = Interruptible(ctx, func(ctx context.Context) (err error) {
+		err = interrupt.Run(ctx, func(ctx context.Context) (err error) {
 			more, err = t.run(ctx, line)
 			return err
 		})
@@ -321,7 +323,7 @@ func (t *terminal) loop(ctx context.Context, s *shell.Session) error {
 		if !more {
 			t.remember()
 		}
-		var exit *shell.ExitError
+		var exit *clierr.ExitError
 		switch {
 		case errors.Is(err, errQuit):
 			t.leave(ctx, s)
@@ -343,7 +345,7 @@ const leaveWait = 5 * time.Second
 func (t *terminal) leave(ctx context.Context, s *shell.Session) {
 	ctx, cancel := context.WithTimeout(ctx, leaveWait)
 	defer cancel()
-	err := Interruptible(ctx, func(ctx context.Context) error {
+	err := interrupt.Run(ctx, func(ctx context.Context) error {
 		defer context.AfterFunc(ctx, s.Close)() // nothing else ends a timer that never yields
 		return s.DrainWrites(ctx)
 	})

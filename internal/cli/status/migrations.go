@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/client"
-	"github.com/syncsh/syncsh/internal/cli/repl"
+	"github.com/syncsh/syncsh/internal/cli/render"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/wire"
 )
@@ -50,9 +50,9 @@ func writeMigrations(w io.Writer, list client.MigrationList) {
 	shown := list.Migrations[:min(len(list.Migrations), migrationsShown)]
 	for _, m := range shown {
 		if m.Error == "" {
-			fmt.Fprintln(w, repl.Progress(m))
+			fmt.Fprintln(w, render.MigrationProgress(m))
 		} else {
-			fmt.Fprintf(w, "%s: %s\n", repl.Progress(m), tty.OneCell(m.Error))
+			fmt.Fprintf(w, "%s: %s\n", render.MigrationProgress(m), tty.OneCell(m.Error))
 		}
 	}
 	if more := int(list.Pending+list.Failed) - len(shown); more > 0 {
@@ -72,7 +72,7 @@ type migrationView struct {
 
 func migrationViews(list client.MigrationList) (views []migrationView) {
 	for _, m := range list.Migrations {
-		views = append(views, migrationView{m.Object, m.From, m.To, m.Steps, json.RawMessage(repl.CursorText(m)), m.Error})
+		views = append(views, migrationView{m.Object, m.From, m.To, m.Steps, json.RawMessage(render.CursorText(m)), m.Error})
 	}
 	return views
 }

@@ -1,4 +1,4 @@
-package repl
+package interrupt
 
 import (
 	"context"
@@ -14,15 +14,14 @@ import (
 	"golang.org/x/term"
 
 	"github.com/syncsh/syncsh/internal/cli/clierr"
-	"github.com/syncsh/syncsh/internal/shell"
 )
 
 // exitSignalled is added to a signal's number to form the conventional exit code.
 const exitSignalled = 128
 
-// endSignals returns the termination signals to handle. Their default action would leave
+// EndSignals returns the termination signals to handle. Their default action would leave
 // the terminal in raw mode and a development cluster's directories on disk.
-func endSignals() []os.Signal {
+func EndSignals() []os.Signal {
 	signals := []os.Signal{syscall.SIGTERM, syscall.SIGHUP}
 	// Do not handle signals that are being ignored, such as SIGHUP under nohup.
 	return slices.DeleteFunc(signals, signal.Ignored)
@@ -35,17 +34,26 @@ const forceDelay = 300 * time.Millisecond
 // toolRuns is set while an editor or pager is running. That program then handles Ctrl-C.
 var toolRuns atomic.Bool
 
+// LeaveToTool leaves Ctrl-C to an editor or pager, until takeBack is called.
+func LeaveToTool() (takeBack func()) {
+	toolRuns.Store(true)
+	return func() { toolRuns.Store(false) }
+}
+
 // temporary holds the directories that a forced exit must delete.
 var temporary sync.Map
 
-// Interruptible runs f with a context that is cancelled by Ctrl-C, SIGTERM or SIGHUP. If
+// DeleteOnForcedExit makes Run delete a directory before it exits the process.
+func DeleteOnForcedExit(dir string) { temporary.Store(dir, nil) }
+
+// Run calls f with a context that is cancelled by Ctrl-C, SIGTERM or SIGHUP. If
 // SIGTERM or SIGHUP interrupts f, the error carries the signal's exit code. If f does not
 // return, a second signal restores the terminal and exits the process.
-func Interruptible(ctx context.Context, f func(ctx context.Context) error) error {
+func Run(ctx context.Context, f func(ctx context.Context) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	signals := make(chan os.Signal, 2)
-	signal.Notify(signals, append(endSignals(), os.Interrupt)...)
+	signal.Notify(signals, append(EndSignals(), os.Interrupt)...)
 	restore := saveTerminal()
 	var got os.Signal
 	returned, watched := make(chan struct{}), make(chan struct{})
@@ -66,7 +74,7 @@ func Interruptible(ctx context.Context, f func(ctx context.Context) error) error
 			case <-force:
 				restore()
 				temporary.Range(func(dir, _ any) bool { os.RemoveAll(dir.(string)); return true })
-				os.Exit(signalExit(got).Code)
+				os.Exit(Exit(got).Code)
 			case <-returned:
 				return
 			}
@@ -77,7 +85,7 @@ func Interruptible(ctx context.Context, f func(ctx context.Context) error) error
 	close(returned)
 	<-watched
 	if got != nil && got != os.Interrupt && errors.Is(err, clierr.ErrInterrupted) {
-		return errors.Join(signalExit(got), err)
+		return errors.Join(Exit(got), err)
 	}
 	return err
 }
@@ -86,11 +94,11 @@ func Interruptible(ctx context.Context, f func(ctx context.Context) error) error
 // It is for work that can't be cancelled.
 func CleanUpOnSignal(cleanUp func()) (stop func()) {
 	signals := make(chan os.Signal, 1)
-	signal.Notify(signals, append(endSignals(), os.Interrupt)...)
+	signal.Notify(signals, append(EndSignals(), os.Interrupt)...)
 	go func() {
 		if s, ok := <-signals; ok {
 			cleanUp()
-			os.Exit(signalExit(s).Code)
+			os.Exit(Exit(s).Code)
 		}
 	}()
 	return func() {
@@ -111,6 +119,7 @@ func saveTerminal() (restore func()) {
 	}
 }
 
-func signalExit(s os.Signal) *shell.ExitError {
-	return &shell.ExitError{Code: exitSignalled + int(s.(syscall.Signal))}
+// Exit returns the error that ends a command with the exit code of a signal.
+func Exit(s os.Signal) *clierr.ExitError {
+	return &clierr.ExitError{Code: exitSignalled + int(s.(syscall.Signal))}
 }
