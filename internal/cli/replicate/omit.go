@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/syncsh/syncsh/internal/cli/clierr"
-	"github.com/syncsh/syncsh/internal/cli/sqlquery"
+	"github.com/syncsh/syncsh/internal/cli/sqlschema"
 	"github.com/syncsh/syncsh/internal/codec"
 )
 
@@ -53,7 +53,7 @@ func (t *table) checkOmitted(replace bool) error {
 		return nil
 	}
 	for _, field := range t.omitted {
-		if !sqlquery.DeclaresField(t.class, t.path, field) {
+		if !sqlschema.DeclaresField(t.class, t.path, field) {
 			return refusef("--omit: no schema declares the field %q for the rows of %s", field, t.text)
 		}
 	}

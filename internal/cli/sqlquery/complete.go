@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/syncsh/syncsh/internal/cli/scan"
+	"github.com/syncsh/syncsh/internal/cli/sqlschema"
 	"github.com/syncsh/syncsh/internal/command"
 )
 
@@ -68,7 +69,7 @@ func (c completer) schemas() (names []string) {
 	for _, o := range c.objects {
 		names = append(names, o.Name)
 		if o.Prototype != "" {
-			names = append(names, FamilyOf(o))
+			names = append(names, sqlschema.FamilyOf(o))
 		}
 	}
 	return names
@@ -80,7 +81,7 @@ func (c completer) members(schema string) (names []string) {
 		return []string{schema}
 	}
 	for _, o := range c.objects {
-		if FamilyOf(o) == schema && len(names) < sampledMax {
+		if sqlschema.FamilyOf(o) == schema && len(names) < sampledMax {
 			names = append(names, o.Name)
 		}
 	}
@@ -106,18 +107,18 @@ func (c completer) columns(qualifier string) (names []string) {
 		if alias.is("as") {
 			alias = c.query.at(i + 4)
 		}
-		if qualifier != "" && folded(qualifier) != folded(table.name) && folded(qualifier) != folded(alias.text) {
+		if qualifier != "" && sqlschema.Folded(qualifier) != sqlschema.Folded(table.name) && sqlschema.Folded(qualifier) != sqlschema.Folded(alias.text) {
 			continue
 		}
 		for i, object := range c.members(table.schema) {
 			if i == 0 { // they share their class
 				class, _ := readClass(c.source, object)
 				paths := table.paths()
-				names = append(names, declarationAt(class, paths[len(paths)-1]).columns(nil)...)
+				names = append(names, sqlschema.DeclarationAt(class, paths[len(paths)-1]).Columns(nil)...)
 			}
 			if page, err := sample(c.source, tableName{object, table.name}); err == nil {
 				names = append(names, columnsIn(page)...)
-				names = append(names, ValueColumn, ObjectColumn)
+				names = append(names, sqlschema.ValueColumn, sqlschema.ObjectColumn)
 			}
 		}
 	}

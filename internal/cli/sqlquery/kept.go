@@ -16,6 +16,7 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/syncsh/syncsh/internal/cli/scan"
+	"github.com/syncsh/syncsh/internal/cli/sqlschema"
 	"github.com/syncsh/syncsh/internal/command"
 )
 
@@ -52,7 +53,7 @@ func (k *keeper) discard() {
 // SQLite's own, must not see what earlier queries have left.
 func (k *keeper) mayServe(ts tokens) bool {
 	return k != nil && k.conn != nil && !slices.ContainsFunc(ts, func(t token) bool {
-		name := folded(t.text)
+		name := sqlschema.Folded(t.text)
 		return strings.HasPrefix(name, storedPrefix) || strings.HasPrefix(name, "sqlite_") || strings.HasPrefix(name, "pragma_")
 	})
 }
@@ -100,9 +101,9 @@ func (c *copier) noteCopy(members []string, path command.Path) {
 		return
 	}
 	whole := wholeCopy{table: *c.table, index: c.cursor.Index(), members: members, path: path}
-	whole.filled[keyAt] = c.needs(KeyColumn)
+	whole.filled[keyAt] = c.needs(sqlschema.KeyColumn)
 	whole.filled[valueAt] = c.keepsValues
-	whole.filled[objectAt] = c.needs(ObjectColumn)
+	whole.filled[objectAt] = c.needs(sqlschema.ObjectColumn)
 	c.copies[c.table.tableName] = whole
 }
 
@@ -134,7 +135,7 @@ func (d *database) reuseTable(name tableName) error {
 		}
 	}
 	columns := d.nameColumns(t)
-	if slices.Contains(columns, ValueColumn) && !whole.filled[valueAt] {
+	if slices.Contains(columns, sqlschema.ValueColumn) && !whole.filled[valueAt] {
 		return errNotKept
 	}
 	d.tables = append(d.tables, t)
@@ -143,7 +144,7 @@ func (d *database) reuseTable(name tableName) error {
 
 // narrowed returns the table that the query would have copied, or nil if a copy lacks one of its columns.
 func (d *database) narrowed(whole wholeCopy) *table {
-	if (d.needs(KeyColumn) && !whole.filled[keyAt]) || (d.needs(ObjectColumn) && !whole.filled[objectAt]) {
+	if (d.needs(sqlschema.KeyColumn) && !whole.filled[keyAt]) || (d.needs(sqlschema.ObjectColumn) && !whole.filled[objectAt]) {
 		return nil
 	}
 	t := whole.table
