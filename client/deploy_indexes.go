@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/syncsh/syncsh/internal/api"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/progress"
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
@@ -41,7 +41,7 @@ func (c *Client) awaitIndexes(ctx context.Context, op Op, mode Mode, payload []b
 func (c *Client) repeatWhileBuilding(ctx context.Context, op Op, mode Mode, payload []byte, last *Error) (Result, error) {
 	var backoff Backoff
 	for advanced := time.Now(); time.Since(advanced) < c.cfg.Timeout; {
-		api.ReportProgress(ctx, command.BuildProgress(last.Message))
+		progress.Report(ctx, command.BuildProgress(last.Message))
 		if !c.pause(ctx, jitter(backoff.Next())) {
 			break
 		}

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/client"
-	"github.com/syncsh/syncsh/internal/api"
+	"github.com/syncsh/syncsh/internal/progress"
 	"github.com/syncsh/syncsh/internal/test/cluster"
 	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/internal/test/memnet"
@@ -52,7 +52,7 @@ func TestDeployAwaitsIndexes(t *testing.T) {
 		check(err)
 		memnet.Of(t).Delay(func(memnet.Packet) time.Duration { return 40 * time.Millisecond })
 		began := time.Now()
-		ctx := api.WithProgress(t.Context(), &onProgress{nodes.Host(leader).Freeze})
+		ctx := progress.With(t.Context(), &onProgress{nodes.Host(leader).Freeze})
 		if _, _, err := c.Deploy(ctx, slowShop(rows, slowIndex)); err != nil || time.Since(began) < 2*timeout {
 			t.Fatalf("got %v after %v, want success after more than %v", err, time.Since(began), 2*timeout)
 		}
@@ -68,7 +68,7 @@ func TestWaitingDeployKeepsLaterOne(t *testing.T) {
 			c := cluster.Start(t, 1, nil).Dial(client.Config{})
 			_, _, err := c.Deploy(t.Context(), slowShop(3, ""))
 			check(err)
-			ctx := api.WithProgress(t.Context(), &onProgress{func() {
+			ctx := progress.With(t.Context(), &onProgress{func() {
 				_, _, err := c.Deploy(t.Context(), slowShop(3, later))
 				check(err)
 				time.Sleep(70 * time.Second)
@@ -86,7 +86,7 @@ func TestOvertakenDeployCanBeMadeAgain(t *testing.T) {
 		c := cluster.Start(t, 1, nil).Dial(client.Config{})
 		_, _, err := c.Deploy(t.Context(), slowShop(3, ""))
 		check(err)
-		ctx := api.WithProgress(t.Context(), &onProgress{func() {
+		ctx := progress.With(t.Context(), &onProgress{func() {
 			_, _, err := c.Deploy(t.Context(), slowShop(3, " "))
 			check(err)
 		}})

@@ -6,7 +6,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/syncsh/syncsh/internal/api"
 	"github.com/syncsh/syncsh/internal/wire"
 	"github.com/syncsh/syncsh/raft"
 )
@@ -132,7 +131,7 @@ func (c *Client) checkSuccession(ctx context.Context, removed, promoted string) 
 // blocksSuccession returns the broken links that would prevent an election after a change of
 // members, or "".
 func blocksSuccession(s *Status, removed, promoted string) string {
-	var running []api.Voter
+	var running []runningVoter
 	voters := 0
 	for _, n := range s.Nodes {
 		if n.ID == removed || (n.ID != promoted && !slices.Contains([]string{"leader", "follower", "candidate"}, n.Role)) {
@@ -140,11 +139,11 @@ func blocksSuccession(s *Status, removed, promoted string) string {
 		}
 		voters++
 		if n.Alive {
-			running = append(running, api.Voter{ID: n.ID, Name: n.Name, Disconnected: n.Disconnected})
+			running = append(running, runningVoter{ID: n.ID, Name: n.Name, Disconnected: n.Disconnected})
 		}
 	}
-	if api.CanElect(running, voters/2+1) {
+	if canElect(running, voters/2+1) {
 		return ""
 	}
-	return api.BrokenLinks(running)
+	return brokenLinks(running)
 }

@@ -3,7 +3,7 @@ package client
 import (
 	"context"
 
-	"github.com/syncsh/syncsh/internal/api"
+	"github.com/syncsh/syncsh/internal/catalog"
 	"github.com/syncsh/syncsh/internal/diag"
 	"github.com/syncsh/syncsh/internal/wire"
 )
@@ -15,7 +15,7 @@ func Ignoring(ctx context.Context, codes ...string) context.Context {
 	for i, code := range codes {
 		ignored[i] = diag.Code(code)
 	}
-	return api.Ignoring(ctx, ignored...)
+	return catalog.Ignoring(ctx, ignored...)
 }
 
 // ignoredBy returns the value of wire.Request.Ignore.
@@ -23,5 +23,5 @@ func ignoredBy(ctx context.Context, op Op) string {
 	if op != wire.OpDeploy {
 		return ""
 	}
-	return diag.Join(api.Ignored(ctx))
+	return diag.Join(catalog.Ignored(ctx))
 }

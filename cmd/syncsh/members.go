@@ -8,10 +8,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/syncsh/syncsh/client"
-	"github.com/syncsh/syncsh/internal/api"
+	"github.com/syncsh/syncsh/internal/catalog"
 	"github.com/syncsh/syncsh/internal/cli/render"
 	"github.com/syncsh/syncsh/internal/cli/repl"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/jsonvalue"
 )
 
 func newMembers() *cobra.Command {
@@ -37,11 +38,11 @@ Exits with 3 if no node responds.`,
 			if watch && !f.json {
 				warnings = w // redrawn with the list
 			}
-			if text := api.MembersWarning(node); text != "" {
+			if text := catalog.MembersWarning(node); text != "" {
 				fmt.Fprintln(warnings, command.Warning+text)
 			}
 			if f.json {
-				return api.WriteJSON(w, m)
+				return jsonvalue.WriteLine(w, m)
 			}
 			render.WriteMembers(w, m)
 			return nil

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/client"
-	"github.com/syncsh/syncsh/internal/api"
+	"github.com/syncsh/syncsh/internal/catalog"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/history/space"
@@ -67,7 +67,7 @@ func (n *Node) Describe(context.Context) (out command.Description, err error) {
 	if err != nil {
 		return out, err
 	}
-	return api.DecodeDescription(r)
+	return catalog.DecodeDescription(r)
 }
 
 // Deploy implements deploy.Deployer. Like Drop, Use, Status and Snapshot, it always fails.

@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/syncsh/syncsh/internal/api"
+	"github.com/syncsh/syncsh/internal/catalog"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/generate"
 	"github.com/syncsh/syncsh/internal/lua/signature"
@@ -65,9 +65,9 @@ func describeBuiltIns() (command.Description, error) {
 	if _, err := c.Exec(ctx, wire.OpDeploy, wire.Linearizable, command.AppendDeploy(nil, 0, 0, scripts.All())); err != nil {
 		return command.Description{}, fmt.Errorf("deploying the built-in objects: %w", err)
 	}
-	catalog, err := api.ReadCatalog(func(q []byte) (command.Result, error) { return c.Exec(ctx, wire.OpQuery, wire.Linearizable, q) })
+	listing, err := catalog.ReadCatalog(func(q []byte) (command.Result, error) { return c.Exec(ctx, wire.OpQuery, wire.Linearizable, q) })
 	if err != nil {
 		return command.Description{}, fmt.Errorf("describing the built-in objects: %w", err)
 	}
-	return catalog.Description, nil
+	return listing.Description, nil
 }

@@ -8,7 +8,7 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
-	"github.com/syncsh/syncsh/internal/api"
+	"github.com/syncsh/syncsh/internal/catalog"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/signature"
 	"github.com/syncsh/syncsh/internal/shell/luatext"
@@ -21,7 +21,7 @@ import (
 func (s *Session) CallParsed(ctx context.Context, known *command.Description, name, method string, args []lua.LValue, words []string) error {
 	return s.do(ctx, func(t *task) error {
 		if known != nil {
-			s.catalog.current.Store(&api.Catalog{Description: *known, Partial: true})
+			s.catalog.current.Store(&catalog.Catalog{Description: *known, Partial: true})
 		} else if err := s.refresh(t.thread, name); err != nil {
 			return err
 		}

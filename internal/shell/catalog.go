@@ -7,14 +7,14 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
-	"github.com/syncsh/syncsh/internal/api"
+	"github.com/syncsh/syncsh/internal/catalog"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
 // A catalogCache holds the description of the objects that a session fetched last.
 type catalogCache struct {
-	current    atomic.Pointer[api.Catalog]
+	current    atomic.Pointer[catalog.Catalog]
 	leaderless atomic.Bool // it came from a stale read, because there was no leader
 
 	// recheckAt is when it must next be checked; see methodToCall. Only the running task or
@@ -22,22 +22,22 @@ type catalogCache struct {
 	recheckAt time.Time
 }
 
-func (c *catalogCache) get() *api.Catalog { return c.current.Load() }
+func (c *catalogCache) get() *catalog.Catalog { return c.current.Load() }
 
 // replace stores a catalog that was requested at the given time.
-func (c *catalogCache) replace(catalog *api.Catalog, leaderless bool, requested time.Time) {
+func (c *catalogCache) replace(listing *catalog.Catalog, leaderless bool, requested time.Time) {
 	c.leaderless.Store(leaderless)
 	c.recheckAt = requested.Add(recheckEvery)
-	c.current.Store(catalog)
+	c.current.Store(listing)
 }
 
 // refresh reloads the description of the objects. The named objects are always included.
 func (s *Session) refresh(l *lua.LState, names ...string) error {
-	return s.readCatalog(l, func(query api.QueryFunc) (*api.Catalog, error) {
+	return s.readCatalog(l, func(query catalog.QueryFunc) (*catalog.Catalog, error) {
 		if s.conf.World != nil { // simulations are small, and the playground shows every object
-			return api.ReadFullCatalog(query)
+			return catalog.ReadFullCatalog(query)
 		}
-		return api.ReadCatalog(query, names...)
+		return catalog.ReadCatalog(query, names...)
 	})
 }
 
@@ -47,7 +47,7 @@ func (s *Session) lookUp(l *lua.LState, name string) error {
 	if !known.Partial {
 		return s.refresh(l, name)
 	}
-	return s.readCatalog(l, func(query api.QueryFunc) (*api.Catalog, error) { return known.Update(query, name) })
+	return s.readCatalog(l, func(query catalog.QueryFunc) (*catalog.Catalog, error) { return known.Update(query, name) })
 }
 
 // about returns a description that includes the named object, if it exists. It queries the
@@ -61,8 +61,8 @@ func (s *Session) about(l *lua.LState, name string) (*command.Description, error
 }
 
 // readCatalog replaces the cached catalog. Without a leader, it falls back to a stale read.
-func (s *Session) readCatalog(l *lua.LState, read func(api.QueryFunc) (*api.Catalog, error)) error {
-	in := func(mode wire.Mode) api.QueryFunc {
+func (s *Session) readCatalog(l *lua.LState, read func(catalog.QueryFunc) (*catalog.Catalog, error)) error {
+	in := func(mode wire.Mode) catalog.QueryFunc {
 		return func(query []byte) (command.Result, error) { return s.request(l, wire.OpQuery, mode, query) }
 	}
 	began := time.Now()

@@ -10,7 +10,7 @@ import (
 )
 
 // catalogInstancesMax is the maximum number of object instances that a node lists by default in its
-// catalog of objects (api.Catalog).
+// catalog of objects (catalog.Catalog).
 const catalogInstancesMax = 1000
 
 func TestManyInstances(t *testing.T) {

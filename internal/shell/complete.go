@@ -8,7 +8,7 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
-	"github.com/syncsh/syncsh/internal/api"
+	"github.com/syncsh/syncsh/internal/catalog"
 	"github.com/syncsh/syncsh/internal/cli/scan"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lazyregexp"
@@ -221,7 +221,7 @@ func OpenCall(d *command.Description, before string) (object string, m command.M
 	for i := len(stack) - 1; i >= 0; i-- {
 		if name := stack[i]; name != "" {
 			object, method, _ := strings.Cut(strings.Replace(name, ".async:", ":", 1), ":")
-			m, err := api.FindMethod(d, object, method)
+			m, err := catalog.FindMethod(d, object, method)
 			return object, m, err == nil
 		}
 	}

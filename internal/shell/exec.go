@@ -8,9 +8,9 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
-	"github.com/syncsh/syncsh/internal/api"
 	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/jsonvalue"
 	"github.com/syncsh/syncsh/internal/lint"
 	"github.com/syncsh/syncsh/internal/shell/luatext"
 	"github.com/syncsh/syncsh/internal/wire"
@@ -107,7 +107,7 @@ func (s *Session) ExecDryRun(ctx context.Context, c Chunk) (hasEffects bool, err
 		}
 		hasEffects = len(e.Changes)+len(e.Events)+len(e.Timers) > 0 || e.LeftOut+e.Cancelled > 0
 		if s.JSON.Load() {
-			return api.WriteJSON(s, x)
+			return jsonvalue.WriteLine(s, x)
 		}
 		return s.printLine(s.explanationText(x))
 	})

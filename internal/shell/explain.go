@@ -8,9 +8,9 @@ import (
 	"github.com/yuin/gopher-lua/ast"
 	"github.com/yuin/gopher-lua/parse"
 
-	"github.com/syncsh/syncsh/internal/api"
 	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/jsonvalue"
 	"github.com/syncsh/syncsh/internal/lazyregexp"
 	"github.com/syncsh/syncsh/internal/lua/luacode"
 	"github.com/syncsh/syncsh/internal/lua/luastd"
@@ -114,7 +114,7 @@ func (s *Session) luaExplain(l *lua.LState) int {
 		s.Raise(l, fmt.Errorf("invalid response from the cluster: %w", err))
 	}
 	if s.JSON.Load() {
-		api.WriteJSON(s, x) // write errors are ignored, as in writeLine
+		jsonvalue.WriteLine(s, x) // write errors are ignored, as in writeLine
 	} else {
 		s.writeLine(s.explanationText(x))
 	}

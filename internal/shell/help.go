@@ -7,7 +7,7 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
-	"github.com/syncsh/syncsh/internal/api"
+	"github.com/syncsh/syncsh/internal/catalog"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/signature"
@@ -72,7 +72,7 @@ func (s *Session) help(l *lua.LState, name string) error {
 }
 
 // helpQuery returns a function for the queries of help, which must work without a leader.
-func (s *Session) helpQuery(l *lua.LState) api.QueryFunc {
+func (s *Session) helpQuery(l *lua.LState) catalog.QueryFunc {
 	mode := s.mode()
 	if s.Leaderless() {
 		mode = wire.Stale
@@ -88,7 +88,7 @@ func ObjectIn(name string) string { return name[:strings.IndexAny(name+".", ".:"
 func (s *Session) helpFor(d *command.Description, name string, width int) (string, error) {
 	objectName, method, ok := strings.Cut(strings.Replace(name, ":", ".", 1), ".")
 	if ok {
-		m, err := api.FindMethod(d, objectName, method)
+		m, err := catalog.FindMethod(d, objectName, method)
 		if text := builtinHelp(s.builtins, name, width); err != nil && text != "" {
 			return text, nil
 		} else if err != nil {
@@ -101,7 +101,7 @@ func (s *Session) helpFor(d *command.Description, name string, width int) (strin
 	if text := builtinHelp(s.builtins, name, width); !found && text != "" {
 		return text, nil
 	} else if !found {
-		return "", notFound("no object or function '%s'%s", objectName, api.SuggestObject(objectName, append(d.ObjectNames(), namesOf(s.builtins)...)))
+		return "", notFound("no object or function '%s'%s", objectName, catalog.SuggestObject(objectName, append(d.ObjectNames(), namesOf(s.builtins)...)))
 	}
 	var b strings.Builder
 	b.WriteString(o.Name)

@@ -10,7 +10,7 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
-	"github.com/syncsh/syncsh/internal/api"
+	"github.com/syncsh/syncsh/internal/catalog"
 	"github.com/syncsh/syncsh/internal/cli/scan"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
@@ -64,7 +64,7 @@ const schemaTypesMax = 10
 
 // printSchema ends the help for an object with its class, if it has one, and the types that the class uses.
 func (s *Session) printSchema(l *lua.LState, name string) error {
-	class, err := api.ClassOf(s.helpQuery(l), s.Description(), name)
+	class, err := catalog.ClassOf(s.helpQuery(l), s.Description(), name)
 	if class == nil {
 		return err
 	}

@@ -6,7 +6,7 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
-	"github.com/syncsh/syncsh/internal/api"
+	"github.com/syncsh/syncsh/internal/catalog"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/luastd"
 	"github.com/syncsh/syncsh/internal/shell/luatable"
@@ -120,7 +120,7 @@ func selectedRows(results []lua.LValue) (rows []row, more bool, err error) {
 
 // printIndexes continues the help for an object.
 func (s *Session) printIndexes(l *lua.LState, name string) error {
-	list, err := api.Indexes(s.helpQuery(l), name)
+	list, err := catalog.Indexes(s.helpQuery(l), name)
 	for _, ix := range list {
 		s.writeLine("  " + ix.String())
 	}

@@ -11,7 +11,7 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
-	"github.com/syncsh/syncsh/internal/api"
+	"github.com/syncsh/syncsh/internal/catalog"
 	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/diag"
@@ -136,7 +136,7 @@ func (s *Session) globalIndex(l *lua.LState) int {
 				s.Raise(l, notKnown(fmt.Sprintf("no object or variable '%s'", string(name))))
 			}
 			l.RaiseError("no object or variable '%s'%s", string(name), cmp.Or(luacode.NameHint(string(name)), s.methodsOnly(l, string(name)),
-				api.OrHiddenFrom(s.conf.User)+api.SuggestObject(string(name), s.globalNames())))
+				catalog.OrHiddenFrom(s.conf.User)+catalog.SuggestObject(string(name), s.globalNames())))
 		}
 	}
 	return Return(l, s.proxyOf(string(name)))

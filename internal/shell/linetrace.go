@@ -9,10 +9,10 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
-	"github.com/syncsh/syncsh/internal/api"
 	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/jsonvalue"
 	"github.com/syncsh/syncsh/internal/shell/luatext"
 	"github.com/syncsh/syncsh/internal/wire"
 )
@@ -55,7 +55,7 @@ func (s *Session) trace(l *lua.LState, o command.TraceOptions, query []byte) {
 		s.Raise(l, fmt.Errorf("invalid response from the cluster: %w", err))
 	}
 	if s.JSON.Load() {
-		api.WriteJSON(s, out) // write errors are ignored, as in writeLine
+		jsonvalue.WriteLine(s, out) // write errors are ignored, as in writeLine
 		return
 	}
 	s.writeTrace(append(out.TraceLines(out.Trace, o), luatext.NothingChanged))

@@ -9,7 +9,7 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
-	"github.com/syncsh/syncsh/internal/api"
+	"github.com/syncsh/syncsh/internal/catalog"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/diag"
 	"github.com/syncsh/syncsh/internal/shell/luatext"
@@ -38,7 +38,7 @@ func (s *Session) findMethod(object, method string) (command.Method, error) {
 	if err != nil {
 		return command.Method{}, err
 	}
-	m, err := api.FindMethodAs(s.conf.User, d, object, method)
+	m, err := catalog.FindMethodAs(s.conf.User, d, object, method)
 	var failed *command.Error
 	if s.catalog.leaderless.Load() && errors.As(err, &failed) {
 		return m, notKnown(failed.Message)

@@ -12,7 +12,7 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
-	"github.com/syncsh/syncsh/internal/api"
+	"github.com/syncsh/syncsh/internal/catalog"
 	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/diag"
@@ -116,7 +116,7 @@ func New(conf Config) *Session {
 		s.conf.Mode = wire.Linearizable
 	}
 	s.main = s.NewProcess(conf.Cluster)
-	s.catalog.current.Store(new(api.Catalog))
+	s.catalog.current.Store(new(catalog.Catalog))
 	s.openLibraries()
 	s.openFields(l)
 	files := s.openIO(l)

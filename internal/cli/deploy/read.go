@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/syncsh/syncsh/internal/api"
+	"github.com/syncsh/syncsh/internal/catalog"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/scripts"
 )
@@ -105,8 +105,8 @@ func suggestScript(file string) string {
 			beside = append(beside, stem)
 		}
 	}
-	if best, edits := api.Closest(base, slices.Concat(beside, names)); edits <= 2 && slices.Contains(beside, best) {
+	if best, edits := catalog.Closest(base, slices.Concat(beside, names)); edits <= 2 && slices.Contains(beside, best) {
 		return fmt.Sprintf("; did you mean '%s.lua'?", dir+best)
 	}
-	return api.Suggest(dir+base, names)
+	return catalog.Suggest(dir+base, names)
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/yuin/gopher-lua/ast"
 	"github.com/yuin/gopher-lua/parse"
 
-	"github.com/syncsh/syncsh/internal/api"
+	"github.com/syncsh/syncsh/internal/catalog"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lint"
 )
@@ -33,7 +33,7 @@ func ScriptOf(d *command.Description, name string) (command.Script, error) {
 	if ok {
 		return command.Script{}, errors.New(name + ": no script defines it any more")
 	}
-	return command.Script{}, api.NotFound("no object '%s'%s", name, api.SuggestObject(name, d.ObjectNames()))
+	return command.Script{}, catalog.NotFound("no object '%s'%s", name, catalog.SuggestObject(name, d.ObjectNames()))
 }
 
 // MethodScript returns the script that defines an object's methods. For an instance, that is
@@ -62,13 +62,13 @@ func SourceOf(d *command.Description, name string) (string, error) {
 	if err != nil || !ofMethod {
 		return sc.Source, err
 	}
-	m, err := api.FindMethod(d, objectName, method)
+	m, err := catalog.FindMethod(d, objectName, method)
 	if err != nil {
 		return "", err
 	}
 	lines := strings.Split(sc.Source, "\n")
 	if m.Line < 1 || m.Line > len(lines) {
-		return "", api.NotFound("%s has no line %d", sc.Name, m.Line)
+		return "", catalog.NotFound("%s has no line %d", sc.Name, m.Line)
 	}
 	first := m.Line
 	for first > 1 && strings.HasPrefix(strings.TrimSpace(lines[first-2]), "---") {

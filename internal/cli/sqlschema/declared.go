@@ -3,7 +3,7 @@ package sqlschema
 import (
 	"slices"
 
-	"github.com/syncsh/syncsh/internal/api"
+	"github.com/syncsh/syncsh/internal/catalog"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/signature"
@@ -18,7 +18,7 @@ type Declaration struct {
 }
 
 // DeclarationAt returns what a class, which may be nil, says about the table at a path.
-func DeclarationAt(class *api.Class, path command.Path) Declaration {
+func DeclarationAt(class *catalog.Class, path command.Path) Declaration {
 	if class == nil {
 		return Declaration{}
 	}
@@ -35,17 +35,17 @@ func DeclarationAt(class *api.Class, path command.Path) Declaration {
 }
 
 // Declared returns the columns that a class, which may be nil, declares for the table at a path.
-func Declared(class *api.Class, path command.Path) []signature.Field {
+func Declared(class *catalog.Class, path command.Path) []signature.Field {
 	return DeclarationAt(class, path).Typed()
 }
 
 // RulesOut reports whether a class, which may be nil, allows no table with rows at a path.
-func RulesOut(class *api.Class, path command.Path) bool {
+func RulesOut(class *catalog.Class, path command.Path) bool {
 	return class != nil && DeclarationAt(class, path).key.Type.Kind == signature.Nil
 }
 
 // DeclaresField reports whether a class, which may be nil, names a field of the rows at a path, even one without a column.
-func DeclaresField(class *api.Class, path command.Path, name string) bool {
+func DeclaresField(class *catalog.Class, path command.Path, name string) bool {
 	return slices.ContainsFunc(DeclarationAt(class, path).Fields, func(f signature.Field) bool { return f.Name == name })
 }
 

@@ -8,10 +8,10 @@ import (
 	"io"
 
 	"github.com/syncsh/syncsh/client"
-	"github.com/syncsh/syncsh/internal/api"
 	"github.com/syncsh/syncsh/internal/cli/doctor"
 	"github.com/syncsh/syncsh/internal/cli/render"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/jsonvalue"
 )
 
 // Write writes a status, followed by the unfinished migrations and warnings about the setup. It
@@ -20,7 +20,7 @@ func Write(ctx context.Context, w io.Writer, s *client.Status, lister MigrationL
 	migrations, warnings := migrationsIn(ctx, s, lister)
 	warnings = append(warnings, CheckTexts(doctor.Mismatches(ctx, probe, s))...)
 	if asJSON {
-		return api.WriteJSON(w, struct {
+		return jsonvalue.WriteLine(w, struct {
 			*client.Status
 			Migrations []migrationView `json:"migrations,omitempty"`
 			Warnings   []string        `json:"warnings,omitempty"`

@@ -10,7 +10,7 @@ import (
 	"sync"
 
 	"github.com/syncsh/syncsh/client"
-	"github.com/syncsh/syncsh/internal/api"
+	"github.com/syncsh/syncsh/internal/catalog"
 	"github.com/syncsh/syncsh/internal/cli/render"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/shell/luatext"
@@ -80,7 +80,7 @@ func suggestQuery(ctx context.Context, c *client.Client, o client.WatchOptions) 
 	if err != nil {
 		return nil
 	}
-	_, err = api.FindMethod(&d, o.Object, o.Method)
+	_, err = catalog.FindMethod(&d, o.Object, o.Method)
 	return err
 }
 

@@ -9,14 +9,15 @@ import (
 	"testing"
 
 	"github.com/syncsh/syncsh/client"
-	"github.com/syncsh/syncsh/internal/api"
+	"github.com/syncsh/syncsh/internal/catalog"
+	"github.com/syncsh/syncsh/internal/jsonvalue"
 	"github.com/syncsh/syncsh/internal/server/node"
 )
 
 // occupy blocks a gate until the returned function is called.
 func (s *site) occupy(g *gate) (leave func()) {
 	entered, done := make(chan struct{}), make(chan struct{})
-	go g.run(context.Background(), &account{client: s.member}, client.Stale, func(api.QueryFunc) error {
+	go g.run(context.Background(), &account{client: s.member}, client.Stale, func(catalog.QueryFunc) error {
 		close(entered)
 		<-done
 		return nil
@@ -74,12 +75,12 @@ func TestFirstCallsReadTheScriptsOnce(t *testing.T) {
 
 // A list that is sent in parts has the same text as one that is encoded at once.
 func TestScriptsAreSentInParts(t *testing.T) {
-	list := []api.ScriptEntry{{Name: "<a>.lua", Bytes: 7, Hash: "ab"}, {Name: "b.lua", Objects: []api.ObjectEntry{}, Hash: "cd"}}
+	list := []catalog.ScriptEntry{{Name: "<a>.lua", Bytes: 7, Hash: "ab"}, {Name: "b.lua", Objects: []catalog.ObjectEntry{}, Hash: "cd"}}
 	for i := range sendBytes / 10 {
-		list[0].Objects = append(list[0].Objects, api.ObjectEntry{Name: fmt.Sprint("o", i), Version: 1, Methods: []string{"get"}})
+		list[0].Objects = append(list[0].Objects, catalog.ObjectEntry{Name: fmt.Sprint("o", i), Version: 1, Methods: []string{"get"}})
 	}
 	var want bytes.Buffer
-	if err := api.WriteJSON(&want, list); err != nil {
+	if err := jsonvalue.WriteLine(&want, list); err != nil {
 		t.Fatal(err)
 	}
 	got := &largestWrite{ResponseRecorder: httptest.NewRecorder()}

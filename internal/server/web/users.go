@@ -8,7 +8,7 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/access"
-	"github.com/syncsh/syncsh/internal/api"
+	"github.com/syncsh/syncsh/internal/catalog"
 	"github.com/syncsh/syncsh/internal/command"
 )
 
@@ -75,7 +75,7 @@ func (a *account) permissionWarnings(ctx context.Context, name string, rights []
 	query := func(q []byte) (client.Result, error) {
 		return a.client.Exec(ctx, client.OpQuery, client.Linearizable, q)
 	}
-	warnings, _ := api.PermissionWarnings(query, name, parsed)
+	warnings, _ := catalog.PermissionWarnings(query, name, parsed)
 	return append(warnings, a.keyWarnings(ctx, name)...)
 }
 
@@ -85,7 +85,7 @@ func (a *account) keyWarnings(ctx context.Context, name string) []string {
 	if err != nil {
 		return nil
 	}
-	return api.KeyWarnings(status, name)
+	return catalog.KeyWarnings(status, name)
 }
 
 // readRights returns the permissions in a request's body. There is at least one.

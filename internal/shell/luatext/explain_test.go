@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/syncsh/syncsh/internal/api"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/jsonvalue"
 )
 
 func TestExplanation(t *testing.T) {
@@ -48,7 +48,7 @@ nothing was changed`, `{"index":10,"clock_ms":1000,"results":[6],"steps":12,"ste
 			t.Errorf("got\n%s\nwant\n%s", got, k.text)
 		}
 		var b strings.Builder
-		if err := api.WriteJSON(&b, x); err != nil || strings.TrimSpace(b.String()) != k.json {
+		if err := jsonvalue.WriteLine(&b, x); err != nil || strings.TrimSpace(b.String()) != k.json {
 			t.Errorf("%v, got\n%s\nwant\n%s", err, b.String(), k.json)
 		}
 	}

@@ -8,8 +8,8 @@ import (
 	"sync"
 
 	"github.com/syncsh/syncsh/client"
-	"github.com/syncsh/syncsh/internal/api"
 	"github.com/syncsh/syncsh/internal/builtin"
+	"github.com/syncsh/syncsh/internal/catalog"
 	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/command"
 )
@@ -17,8 +17,8 @@ import (
 // objectsPerPage limits the names in one response. A cluster may have many instances.
 const objectsPerPage = 100
 
-// A catalog caches the objects that the user may see.
-type catalog struct {
+// An objectCache caches the objects that the user may see.
+type objectCache struct {
 	mu    sync.Mutex
 	known *client.Description
 	index uint64 // log index at which known was last current
@@ -26,14 +26,14 @@ type catalog struct {
 }
 
 // forget makes the next request read all objects again.
-func (k *catalog) forget() {
+func (k *objectCache) forget() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.since = 0
 }
 
 // goBack is like forget, and also accepts objects from a lower index.
-func (k *catalog) goBack() {
+func (k *objectCache) goBack() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.index = 0
@@ -42,7 +42,7 @@ func (k *catalog) goBack() {
 
 // current returns the objects. It reads from the connected node, so that it works without a
 // quorum. If that node lags, the objects that are already known stand.
-func (k *catalog) current(ctx context.Context, c *client.Client) (*client.Description, error) {
+func (k *objectCache) current(ctx context.Context, c *client.Client) (*client.Description, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	d, index, err := c.DescribeSince(ctx, client.Stale, k.since)
@@ -59,12 +59,12 @@ func (k *catalog) current(ctx context.Context, c *client.Client) (*client.Descri
 }
 
 // object returns an object, and the description that has it.
-func (k *catalog) object(ctx context.Context, c *client.Client, name string) (*client.Description, command.Object, error) {
+func (k *objectCache) object(ctx context.Context, c *client.Client, name string) (*client.Description, command.Object, error) {
 	d, err := k.current(ctx, c)
 	if err != nil {
 		return nil, command.Object{}, err
 	}
-	o, err := api.FindObjectAs("", d, name)
+	o, err := catalog.FindObjectAs("", d, name)
 	return d, o, err
 }
 
@@ -79,7 +79,7 @@ type objectTraits struct {
 	IsQueue bool   `json:"isQueue"`
 }
 
-func (k *catalog) about(ctx context.Context, c *client.Client, name string) (objectTraits, error) {
+func (k *objectCache) about(ctx context.Context, c *client.Client, name string) (objectTraits, error) {
 	_, o, err := k.object(ctx, c, name)
 	return objectTraits{builtInName(o), isQueue(o)}, err
 }
@@ -100,7 +100,7 @@ type listedObject struct {
 
 // search lists the objects whose name or prototype contains text, ignoring case. An object
 // with exactly that name comes first.
-func (k *catalog) search(ctx context.Context, c *client.Client, text string, skip int) (objectList, error) {
+func (k *objectCache) search(ctx context.Context, c *client.Client, text string, skip int) (objectList, error) {
 	d, err := k.current(ctx, c)
 	if err != nil {
 		return objectList{}, err
@@ -131,7 +131,7 @@ type script struct {
 	Source string `json:"source"`
 }
 
-func (k *catalog) source(ctx context.Context, c *client.Client, object string) (script, error) {
+func (k *objectCache) source(ctx context.Context, c *client.Client, object string) (script, error) {
 	d, err := k.current(ctx, c)
 	if err != nil {
 		return script{}, err

@@ -10,7 +10,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 
 	"github.com/syncsh/syncsh/client"
-	"github.com/syncsh/syncsh/internal/api"
+	"github.com/syncsh/syncsh/internal/catalog"
 	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/shell"
@@ -236,7 +236,7 @@ func (c connection) Describe(ctx context.Context) (d command.Description, err er
 	if err != nil {
 		return d, err
 	}
-	return api.DecodeDescription(r)
+	return catalog.DecodeDescription(r)
 }
 
 // Deploy implements deploy.Deployer.

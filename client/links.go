@@ -1,4 +1,4 @@
-package api
+package client
 
 import (
 	"fmt"
@@ -6,20 +6,20 @@ import (
 	"strings"
 )
 
-// A Voter is a running voter, with the IDs of the members that it has no connection to.
-type Voter struct {
+// A runningVoter is a running voter, with the IDs of the members that it has no connection to.
+type runningVoter struct {
 	ID, Name     string
 	Disconnected []string
 }
 
 // reaches reports whether two voters can exchange messages. That takes a connection each way.
-func (v Voter) reaches(other Voter) bool {
+func (v runningVoter) reaches(other runningVoter) bool {
 	return !slices.Contains(v.Disconnected, other.ID) && !slices.Contains(other.Disconnected, v.ID)
 }
 
-// CanElect reports whether one of the voters reaches a majority of the given size, itself included.
-func CanElect(voters []Voter, majority int) bool {
-	return slices.ContainsFunc(voters, func(candidate Voter) bool {
+// canElect reports whether one of the voters reaches a majority of the given size, itself included.
+func canElect(voters []runningVoter, majority int) bool {
+	return slices.ContainsFunc(voters, func(candidate runningVoter) bool {
 		votes := 0
 		for _, v := range voters {
 			if candidate.reaches(v) {
@@ -30,10 +30,10 @@ func CanElect(voters []Voter, majority int) bool {
 	})
 }
 
-// Tolerates returns how many of the voters may fail, whichever they are, before the rest can't
+// toleratedFailures returns how many of the voters may fail, whichever they are, before the rest can't
 // elect a leader.
-func Tolerates(voters []Voter, majority int) int {
-	if BrokenLinks(voters) == "" { // it doesn't matter which ones fail
+func toleratedFailures(voters []runningVoter, majority int) int {
+	if brokenLinks(voters) == "" { // it doesn't matter which ones fail
 		return max(len(voters)-majority, 0)
 	}
 	failures := 0
@@ -45,9 +45,9 @@ func Tolerates(voters []Voter, majority int) int {
 
 // survives reports whether the voters can elect a leader after any choice of failures among
 // voters[from:].
-func survives(voters []Voter, from, failures, majority int) bool {
+func survives(voters []runningVoter, from, failures, majority int) bool {
 	if failures == 0 {
-		return CanElect(voters, majority)
+		return canElect(voters, majority)
 	}
 	for i := from; i < len(voters); i++ {
 		if !survives(slices.Delete(slices.Clone(voters), i, i+1), i, failures-1, majority) {
@@ -57,8 +57,8 @@ func survives(voters []Voter, from, failures, majority int) bool {
 	return failures <= len(voters)
 }
 
-// BrokenLinks names the pairs of voters that can't exchange messages, or returns "".
-func BrokenLinks(voters []Voter) string {
+// brokenLinks names the pairs of voters that can't exchange messages, or returns "".
+func brokenLinks(voters []runningVoter) string {
 	var pairs []string
 	for i, v := range voters {
 		for _, other := range voters[i+1:] {

@@ -1,20 +1,11 @@
-package api
+package catalog
 
 import (
 	"cmp"
-	"encoding/json"
-	"io"
 	"time"
 
 	"github.com/syncsh/syncsh/internal/command"
 )
-
-// WriteJSON writes a Go value as JSON on one line.
-func WriteJSON(w io.Writer, v any) error {
-	e := json.NewEncoder(w)
-	e.SetEscapeHTML(false)
-	return e.Encode(v)
-}
 
 // ScriptEntry is a deployed script as `syncsh scripts --json` prints it.
 type ScriptEntry struct {

@@ -1,4 +1,5 @@
-package api
+// Package progress lets the command line hear how far a deploy has come, without an option in the public client.
+package progress
 
 import (
 	"context"
@@ -17,13 +18,13 @@ type progress struct {
 	printed time.Time
 }
 
-// WithProgress returns a context for one deploy, which then writes to out how far its indexes have been built.
-func WithProgress(ctx context.Context, out io.Writer) context.Context {
+// With returns a context for one deploy, which then writes to out how far its indexes have been built.
+func With(ctx context.Context, out io.Writer) context.Context {
 	return context.WithValue(ctx, progressKey{}, &progress{out: out})
 }
 
-// ReportProgress writes a line, if ctx comes from WithProgress and the last line is not too recent.
-func ReportProgress(ctx context.Context, line string) {
+// Report writes a line, if ctx comes from With and the last line is not too recent.
+func Report(ctx context.Context, line string) {
 	if p, ok := ctx.Value(progressKey{}).(*progress); ok && time.Since(p.printed) >= progressEvery {
 		fmt.Fprintln(p.out, line)
 		p.printed = time.Now()
