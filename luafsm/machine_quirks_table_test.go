@@ -479,4 +479,16 @@ copy(rows)`)))
 		with:    "nil",
 		without: "function",
 	},
+
+	// Quirks of version 16.
+	"quirkLoweredQuotaFailsTimers": {test: "TestTimersOutlastALoweredQuota"},
+	"quirkShortDiskIsNoDisk": {
+		run: func(r *rig) string {
+			r.set(command.DerivedQuota, 1<<20)
+			r.set(command.DiskQuota, 1<<20)
+			return r.set(settingQuota, 2<<20)
+		},
+		with:    "bad_argument: setting state_bytes: the voters hold at most 1048576 bytes, because a voter has no data directory (--data), or too little disk space for cold data",
+		without: "bad_argument: setting state_bytes: the voters hold at most 1048576 bytes, because a voter has no data directory (--data), or has it on tmpfs",
+	},
 }
