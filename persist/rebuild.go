@@ -54,7 +54,7 @@ const (
 )
 
 // Restore creates a data directory from a snapshot file, keeping the snapshot's state and
-// index. The directory must be empty or not exist. The given member becomes the only voter
+// index. The directory must be empty, apart from Options.RestoreBeside, or not exist. The given member becomes the only voter
 // of a new cluster. Both the member ID and the cluster ID must be new.
 func Restore(file, dir string, self raft.Member, cluster string, o Options) (raft.SnapshotMeta, error) {
 	o = o.withDefaults()
@@ -67,7 +67,7 @@ func Restore(file, dir string, self raft.Member, cluster string, o Options) (raf
 	}
 	names = slices.DeleteFunc(names, func(n string) bool {
 		scratch, _ := filepath.Match(ScratchPattern, n)
-		return scratch || n == "lost+found"
+		return scratch || n == "lost+found" || slices.Contains(o.RestoreBeside, n)
 	})
 	if len(names) > 0 {
 		return raft.SnapshotMeta{}, fmt.Errorf("%s: %w", dir, ErrNotEmpty)
@@ -167,6 +167,14 @@ func RecoveryBegun(dir string, f FS) (bool, error) {
 	return at >= movingAway, err
 }
 
+// RestoreWasMovingIn reports whether a Restore into dir was interrupted while it moved the finished files into place.
+func RestoreWasMovingIn(dir string) bool {
+	b := builder{dir: dir, opt: Options{FS: readOnly(OSFS())}}
+	at, _ := b.stage() // after an error, it is untouched
+	built, _ := b.exists(builtDir, IdentityFile)
+	return at == restoring && built
+}
+
 // checkRebuildFinished returns ErrUnfinished if a Recover or Restore was interrupted. Otherwise a node
 // would start with an empty log, which the rebuilt directory would later overwrite.
 func (d *Dir) checkRebuildFinished() error {
@@ -176,7 +184,7 @@ func (d *Dir) checkRebuildFinished() error {
 	case err != nil || at == untouched:
 		return err
 	case at == restoring:
-		return fmt.Errorf("%w: 'syncsh restore' was interrupted here; delete the directory and restore again", ErrUnfinished)
+		return fmt.Errorf("%w: 'syncsh restore' was interrupted here; run it again", ErrUnfinished)
 	}
 	return fmt.Errorf("%w: 'syncsh recover' was interrupted here; run 'syncsh recover --data %s --force-new-cluster' to complete it", ErrUnfinished, d.path)
 }

@@ -121,7 +121,9 @@ func TestRestorePassesTheCounters(t *testing.T) {
 		if _, _, err := s.past().Backup(t.Context(), index, file); err != nil {
 			t.Fatal(err)
 		}
-		restored := must(restore.Backup(file, filepath.Join(dir, "n1"), "n1", "127.0.0.1:1", restore.Options{}))
+		target := must(restore.OpenTarget(filepath.Join(dir, "n1")))
+		restored := must(restore.Backup(file, target, "n1", "127.0.0.1:1", restore.Options{}))
+		target.Close()
 		if restored.NextIndex < lead+1_000_000 {
 			t.Errorf("the log continues at %d, but the lock had reached %d", restored.NextIndex, index+lead)
 		}

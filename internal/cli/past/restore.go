@@ -49,6 +49,8 @@ func PrepareRestore(ctx context.Context, r RestoreRequest, o *restore.Options) (
 			return err
 		}
 		defer d.Close()
+		// A destination's newest state is wanted after a loss, and any other after a mistake.
+		o.HoldOverdue = d == nil || (r.At != "" && r.At != "now")
 		if chosen = r.At != "" || d.HasLog(); chosen {
 			if err := point.choose(ctx, d, r, o); err != nil {
 				return err

@@ -82,7 +82,12 @@ func tryRestore(t *testing.T, r RestoreRequest) (restored, error) {
 	}
 	defer point.Remove()
 	data := t.TempDir()
-	result, err := restore.Backup(point.Path, data, "n1", "n1:7400", o)
+	target, err := restore.OpenTarget(data)
+	if err != nil {
+		t.Fatal(err)
+	}
+	result, err := restore.Backup(point.Path, target, "n1", "n1:7400", o)
+	target.Close()
 	if err != nil {
 		return restored{}, err
 	}

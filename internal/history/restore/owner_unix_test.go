@@ -58,14 +58,17 @@ func TestRootKeepsTheOwner(t *testing.T) {
 		}))
 	}
 	check(os.Chown(home, service, service))
-	_, err = Backup(backups[0], data, "n1", "127.0.0.1:1", Options{})
+	target, err := OpenTarget(data)
+	check(err)
+	_, err = Backup(backups[0], target, "n1", "127.0.0.1:1", Options{})
+	target.Close()
 	check(err)
 	allOwned()
 
 	check(errors.Join(os.Chown(home, 0, 0), os.Symlink(source, filepath.Join(data, "link"))))
 	old, err := persist.Inspect(data, persist.InspectOptions{})
 	check(err)
-	_, err = Recover(data, old, Options{})
+	_, _, err = Recover(data, old, Options{})
 	check(err)
 	allOwned()
 	if owner(source) != 0 || owner(backups[0]) != 0 {

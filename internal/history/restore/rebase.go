@@ -56,6 +56,9 @@ func (r *rebase) rewrite(snapshot io.Reader, entries []raft.Entry) (raft.Index, 
 		return 0, nil, err
 	}
 	r.checkClock(m, time.Now())
+	if r.HoldOverdue {
+		r.result.Held = m.HoldOverdue(time.Now().UnixMilli())
+	}
 	r.result.NextIndex = m.Index() + 1
 	return m.Index(), m.Publish().Dump, nil
 }

@@ -22,6 +22,7 @@ type Options struct {
 	AfterIndex  uint64     // the new log starts above this index
 	ForgetUsers bool       // leave out the users and their credentials
 	ResetClock  bool       // if the log clock is ahead, reset it to this host's time
+	HoldOverdue bool       // see luafsm.Machine.HoldOverdue
 	FS          persist.FS // nil means the OS file system
 
 	IndexMin uint64        // the skip reaches at least this index
@@ -41,22 +42,25 @@ type Result struct {
 	// difference is negligible.
 	ClockAhead time.Duration
 	ClockReset bool
+
+	Held int // the result of luafsm.Machine.HoldOverdue
 }
 
-// Backup creates the data directory dir, which must be empty or missing, from a backup file.
-// The node will have the given name and address.
-func Backup(file, dir, name, addr string, o Options) (Result, error) {
+// Backup fills a data directory from a backup file. The node will have the given name and address.
+func Backup(file string, target *Target, name, addr string, o Options) (Result, error) {
 	self := newMember(name, addr)
 	r := rebase{Options: o, result: Result{Cluster: newCluster(), Node: self.ID}}
-	restoreOwner := keepOwner(dir)
-	_, err := persist.Restore(file, dir, self, r.result.Cluster, r.persistOptions())
-	return r.result, cmp.Or(err, restoreOwner())
+	options := r.persistOptions()
+	options.RestoreBeside = target.kept
+	_, err := persist.Restore(file, target.dir, self, r.result.Cluster, options)
+	target.filled = err == nil
+	return r.result, cmp.Or(err, target.restoreOwner())
 }
 
 // Recover makes the node in dir the only voter of a new cluster. It returns the
-// subdirectory that holds the old files. The old argument is the result of inspecting dir,
+// subdirectory that holds the old files, and Result.Held. The old argument is the result of inspecting dir,
 // or nil to resume an interrupted recovery.
-func Recover(dir string, old *persist.Contents, o Options) (replaced string, err error) {
+func Recover(dir string, old *persist.Contents, o Options) (replaced string, held int, err error) {
 	var self raft.Member
 	if old != nil {
 		member, _ := old.Configuration().Member(old.Identity.NodeID)
@@ -65,7 +69,7 @@ func Recover(dir string, old *persist.Contents, o Options) (replaced string, err
 	r := rebase{Options: o}
 	restoreOwner := keepOwner(dir)
 	replaced, err = persist.Recover(dir, self, newCluster(), r.persistOptions())
-	return replaced, cmp.Or(err, restoreOwner())
+	return replaced, r.result.Held, cmp.Or(err, restoreOwner())
 }
 
 func newMember(name, addr string) raft.Member {
