@@ -14,7 +14,7 @@ func TestCoreReadsOnlyFrozenFactsOfBuiltInObjects(t *testing.T) {
 		if !within(corePackages, s.pkg) || !slices.Contains(s.imports(), module+"/internal/builtin") {
 			continue
 		}
-		if s.name == "luafsm/trace_builtin.go" { // it decides only how a trace looks
+		if s.name == "luafsm/program_builtin.go" { // it decides only how a trace looks
 			continue
 		}
 		ast.Inspect(s.ast, func(n ast.Node) bool {

@@ -53,8 +53,8 @@ func isRawTableAccess(method *types.Func) bool {
 func TestShellUsesLuatable(t *testing.T) {
 	effort.Integration(t)
 	fset := token.NewFileSet()
-	for _, pkg := range []string{"dialect", "luatext", "records", "shell"} {
-		for selector, selection := range selections(t, fset, "internal/cli/"+pkg) {
+	for _, pkg := range []string{"shell", "shell/dialect", "shell/luatext", "shell/records"} {
+		for selector, selection := range selections(t, fset, "internal/"+pkg) {
 			if method, ok := selection.Obj().(*types.Func); ok && isRawTableAccess(method) {
 				t.Errorf("%s: %s misses keys of a client's table; use package luatable", fset.Position(selector.Sel.Pos()), method.Name())
 			}

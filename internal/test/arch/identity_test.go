@@ -20,7 +20,7 @@ import (
 
 // A query gets a new handle each time it reads a packed table, so == would say that a table differs from itself. That would
 // happen only in a large state. These packages handle a query's values, and must compare them with state.Same.
-var readerPackages = []string{"luafsm", "luafsm/internal/diff", "luafsm/internal/printer", "internal/lua/luastd"}
+var readerPackages = []string{"luafsm", "luafsm/internal/diff", "luafsm/internal/printer", "luafsm/internal/vm", "internal/lua/luastd"}
 
 const ofWriter = "only a writer tracks indexes, and it has one handle for each table in a transaction"
 
@@ -54,9 +54,9 @@ var mayCompareValues = map[string]string{
 	"trial_pcalls.go visit":              "tables of the script",
 	"trial_samecode.go sameCode":         "constants",
 	"trial_samecode.go sameHelpers":      "tables of the script",
-	"vm_ops.go compare":                  "follows state.Same",
-	"vm_ops.go is":                       "a fast path",
-	"vm_ops.go iterate":                  "a fast path",
+	"general.go compare":                 "follows state.Same",
+	"general.go is":                      "a fast path",
+	"general.go iterate":                 "a fast path",
 }
 
 // exportData returns an importer for the dependencies of the given packages, and those packages' source files.

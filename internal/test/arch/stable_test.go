@@ -22,7 +22,7 @@ func machineSources(t *testing.T) []sourceFile {
 
 func TestMachineLinksOnlyCorePackages(t *testing.T) {
 	for _, s := range machineSources(t) {
-		if !slices.Contains(corePackages, nearestListed(s.pkg)) {
+		if corePackageOf(s.pkg) == "" {
 			t.Errorf("%s: luafsm links this file, so its package must be among corePackages", s.name)
 		}
 	}
