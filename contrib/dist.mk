@@ -1,8 +1,6 @@
-# Installation and release packages. Included by the Makefile.
+# Installation, packages and the chores of a release. Included by the Makefile.
 
-##@ Install and package
-
-.PHONY: share install uninstall wheel npm dist record-release
+.PHONY: share install uninstall wheel npm dist man site screenshots zones pgo compare-tool compare overload record-release
 
 PREFIX  ?= /usr/local
 INSTALL ?= install
@@ -17,8 +15,8 @@ TARGETS     := $(ALL_TARGETS)
 LICENSED_FOR = $(shell $(GO) env GOOS)
 dist: LICENSED_FOR = linux darwin windows
 
-# GoReleaser takes minutes to compile, so an installed copy is preferred. .ci/run installs this version.
-GORELEASER_VERSION := 2.11.2
+# GoReleaser takes minutes to compile, so an installed copy is preferred. .ci/run installs one.
+GORELEASER_VERSION = $(shell sed -n 's/.*goreleaser=//p' .ci/environment.yml)
 GORELEASER ?= $(or $(shell command -v goreleaser),$(GO) run github.com/goreleaser/goreleaser/v2@v$(GORELEASER_VERSION))
 
 # 1.2.0 at a release, and 1.2.0-dev.COMMITS+gabcdef01 before it, or just 1.2.0-dev in a source
@@ -96,6 +94,60 @@ dist: share npm ## write archives, Debian packages, wheels, the npm package and 
 	MAINTAINER='$(MAINTAINER)' TARGETS='$(TARGETS)' PACKAGE_VERSION=$(PACKAGE_VERSION) LDFLAGS='$(LDFLAGS)' PGO=$(PGO) SOURCE_DATE_EPOCH=$$(git log -1 --format=%ct) \
 		$(GORELEASER) release --snapshot --clean --parallelism 1 --timeout 60m
 	@cp bin/npm/syncsh-*.tgz dist
+
+man: ## write the man pages to man/
+	@mkdir -p man
+	@SOURCE_DATE_EPOCH=$$(git log -1 --format=%ct 2>/dev/null || echo 0) \
+		$(GO) test -vet=off -count=1 ./cmd/syncsh -run TestManPages -ldflags '-X main.version=$(VERSION)' -man $(CURDIR)/man
+	@echo "man/syncsh.1 and others; man -l man/syncsh.1"
+
+site: ## write the playground to bin/site: files for any web server
+	@$(GO) run ./internal/webui/page/site bin/site
+
+screenshots: build ## write docs/screenshots: the REPL and top, driven in a terminal, and the page
+	docs/screenshots/make.sh
+	$(TEST) ./internal/webui/page -count=1 -run '^Test(Pictures|ConsolePicture)$$' -pictures $(CURDIR)/docs/screenshots
+
+ZONEINFO ?= /usr/share/zoneinfo
+zones: ## update the time zone rules of syncsh.cron from the tzdata in ZONEINFO
+	$(GO) run ./scripts/genzones "$(ZONEINFO)"
+	ZONEINFO="$(ZONEINFO)" $(GO) test ./scripts -run TestCron
+
+# Not named default.pgo, or every test that builds the binary would recompile all packages.
+pgo: ## regenerate the CPU profile that guides the compiler; run it on an idle machine
+	@mkdir -p bin
+	$(GO) test -run '^$$' -bench '^BenchmarkProfile$$' -benchtime 2x -o bin/profile.test -cpuprofile bin/cpu.pgo .
+	$(GO) test -run '^$$' -bench '^BenchmarkRestoreRecords$$' -benchtime 12s -o bin/profile.test -cpuprofile bin/restore.pgo ./luafsm/state
+	$(GO) tool pprof -proto -output cmd/syncsh/cpu.pgo bin/cpu.pgo bin/restore.pgo
+
+# -mod=mod: the module of the comparison follows the dependencies of this one.
+COMPARE := GOFLAGS="$$GOFLAGS -mod=mod" $(GO) -C internal/test/compare
+
+COMPARE_RUN := bin/compare -syncsh bin/syncsh -etcd bin/etcd -dir bin
+
+compare-tool: build
+	@$(COMPARE) build -o $(CURDIR)/bin/compare .
+
+# A selection of rows or systems is printed, and changes no file.
+compare: compare-tool ## on Linux: benchmark Redis, Tarantool, etcd, PySyncObj and lua5.1, and update the docs, within an hour; ROWS=regexp SYSTEMS=regexp FLAGS='-rounds 10'; QUICK=1 only checks the setup
+	@$(COMPARE) build -o $(CURDIR)/bin/etcd go.etcd.io/etcd/server/v3 || rm -f bin/etcd
+ifdef QUICK
+	@.ci/step compare
+	@cp docs/reference/BENCHMARKS.md README.md bin
+	$(COMPARE_RUN) -page bin/BENCHMARKS.md -readme bin/README.md -accounts 5000 -rounds 1 -duration 100ms -rest 0 -error 0
+else ifneq ($(value ROWS)$(value SYSTEMS),)
+	$(COMPARE_RUN) -rows '$(value ROWS)' -systems '$(value SYSTEMS)' $(FLAGS)
+else
+	$(COMPARE_RUN) -page docs/reference/BENCHMARKS.md -readme README.md $(FLAGS)
+endif
+
+OVERLOAD_RUN := PATH="$$PATH:$(CURDIR)/.ci/node_modules/.bin" $(COMPARE_RUN) -overload -duration 10s
+overload: compare-tool ## on Linux: up to ten times a slow method's capacity from each client, against its targets, and update the docs; ROWS=regexp SYSTEMS=regexp
+ifneq ($(value ROWS)$(value SYSTEMS),)
+	$(OVERLOAD_RUN) -rows '$(value ROWS)' -systems '$(value SYSTEMS)' $(FLAGS)
+else
+	$(OVERLOAD_RUN) -page docs/reference/BENCHMARKS.md $(FLAGS)
+endif
 
 record-release: ## after a release: write its fixtures, close its changelog section and begin the next version
 	contrib/record-release

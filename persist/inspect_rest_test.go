@@ -13,7 +13,7 @@ import (
 )
 
 // CheckHistory must detect a flipped bit in any segment or snapshot in the history directory. The
-// test corrupts one byte at a time: every byte under `make storage`, and otherwise a sample (see
+// test corrupts one byte at a time: every byte in the release tier, and otherwise a sample (see
 // corruptionStep). The test also deletes one segment, to check that corruption is detected in the
 // segment before such a gap too.
 func TestCheckHistoryFindsEveryFlip(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 )
 
 // These tests corrupt or interrupt storage at every possible position. That is slow, so they do it
-// only with the flag -everything, which `make storage` sets. Without the flag, they corrupt only
+// only in the release tier. In the others, they corrupt only
 // every 101st byte or bit, and the crash test uses a single random workload.
 
 // fullLog is a log with one 64 KiB segment, full of records that were synced one by one.
@@ -102,12 +102,7 @@ func (x *fullLog) load(corruptFS *MemFS) (loadOutcome, int, error) {
 
 // stride returns the step between the byte or bit offsets at which the tests corrupt a file. A
 // stride of 1 means that they corrupt every byte or bit in turn.
-func stride() int {
-	if *everything {
-		return 1
-	}
-	return 101
-}
+func stride() int { return effort.Pick(101, 101, 1) }
 
 // runSharded divides the positions 0 to n-1 (byte or bit offsets in a file) among parallel
 // subtests. Only every stride()-th position is used. Each subtest calls runShard once, and passes
@@ -198,13 +193,9 @@ func TestStorageCuts(t *testing.T) {
 // and truncates entries, starts and reuses segments, writes and installs snapshots, and compacts
 // the log.
 func TestStoragePrefixes(t *testing.T) {
-	seeds, lossSeeds, step := int64(1), 1, 1
-	switch {
-	case *everything:
-		seeds, lossSeeds = 6, 5
-	case effort.Quick():
-		step = 5
-	}
+	seeds := effort.Pick[int64](1, 1, 6)
+	lossSeeds := effort.Pick(1, 1, 5)
+	step := effort.Pick(5, 1, 1)
 	counts := newTally(t, "prefixes of operations")
 	for seed := int64(1); seed <= seeds; seed++ {
 		t.Run(fmt.Sprintf("workload %d", seed), func(t *testing.T) {
@@ -232,7 +223,7 @@ func TestStoragePrefixes(t *testing.T) {
 // unsynced data, depending on lossMode. If it loses some, lossSeed varies which data that is.
 func runCrashAtOperation(t *testing.T, seed int64, failAt, lossMode int, lossSeed int64) int {
 	c := &crashRun{t: t, seed: seed, highestTerm: 1, r: rand.New(rand.NewSource(seed)), fs: NewMemFS(), coverage: map[string]int{},
-		reproCommand: fmt.Sprintf("TestStoragePrefixes -everything, stopped at operation %d, loss %d, torn %d", failAt, lossMode, lossSeed)}
+		reproCommand: fmt.Sprintf("TestStoragePrefixes with TEST_TIER=release, stopped at operation %d, loss %d, torn %d", failAt, lossMode, lossSeed)}
 	c.opt = Options{FS: c.fs, SegmentBytes: 4096, Sync: true}
 	c.model = model{states: []modelState{{}}}
 	r := rand.New(rand.NewSource(seed<<32 + int64(failAt)<<8 + lossSeed))

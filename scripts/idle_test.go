@@ -13,7 +13,7 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// These tests cover the timing and the limits of lib/idle.lua. TestWorkers in internal/test/e2e has
+// These tests cover the timing and the limits of lib/idle.lua. TestWorkers in internal/test/suite/clients has
 // all languages and logins.
 
 // forEachWorker runs a test with each kind of worker that can run in virtual time.

@@ -20,7 +20,7 @@ import (
 	"github.com/syncsh/syncsh/scripts"
 )
 
-// These tests cover which worker gets a job. TestWorkersTakeTurns in internal/test/e2e has all languages.
+// These tests cover which worker gets a job. TestWorkersTakeTurns in internal/test/suite/clients has all languages.
 
 // startTeam starts Go and Lua workers at growing distances from the node, and returns their names in
 // that order. A job takes as many seconds as its value says, and its worker reports its name.

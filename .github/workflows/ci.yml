@@ -11,20 +11,18 @@ permissions:
 
 jobs:
   test:
-    name: make ${{ matrix.steps }}
+    name: ${{ matrix.steps }}
     strategy:
       fail-fast: false
       matrix:
         steps:
-          - test
-          - check
-          - runtimes
-          # The steps of make integration:
-          - suite
-          - alerts
-          - unattended, helpers, appservers, gateway
-          - distcheck, packed
-          - upgrade
+          - packages
+          - lint hostile mutants compare packed
+          - instrument race
+          - cluster manual replicate
+          - clients helpers runtimes
+          - browser chaos
+          - upgrade install
           - memory
     runs-on: ubuntu-24.04
     # .ci/run installs Debian's packages. Ubuntu's chromium is a snap, which the tests can't drive.
@@ -35,7 +33,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with:
-          fetch-depth: 0 # make upgrade builds the released commits
+          fetch-depth: 0 # the suite "upgrade" builds the released commits
           persist-credentials: false
       - name: Trust the checkout, which another user owns
         run: git config --global --add safe.directory '*'

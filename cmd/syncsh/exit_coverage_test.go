@@ -61,7 +61,7 @@ var exitCodesByCommand = map[string]string{
 	"syncsh recover":        "0 1 2 json",
 	"syncsh rehearse":       "0 1 2 json",
 	"syncsh repl":           "0 1 2 3 4 5 129 130 json",
-	"syncsh replicate":      "1 2 3 5 json", // and 0, with PostgreSQL, in internal/test/e2e
+	"syncsh replicate":      "1 2 3 5 json", // and 0, with PostgreSQL, in internal/test/suite/replicate
 	"syncsh restore":        "0 1 2 json",
 	"syncsh run":            "0 1 2 3 4 5 7 130 json",
 	"syncsh scripts":        "0 2 3 4 5 130 json",

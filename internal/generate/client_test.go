@@ -63,7 +63,7 @@ function B:init() end
 `
 
 // The clients generated for all built-in objects, and for objects with awkward names, must be valid
-// programs. They are only checked here; the tests in internal/test/e2e run them.
+// programs. They are only checked here; the tests in internal/test/suite/clients run them.
 func TestClients(t *testing.T) {
 	d := describe(t, marketScript, command.Script{Name: "paint.lua", Source: paintScript}, command.Script{Name: "names.lua", Source: awkwardNamesScript})
 	// A generated client contains fixed runtime code and a class for each object. To check that a

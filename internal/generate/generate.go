@@ -3,7 +3,7 @@
 // prints.
 //
 // client.go contains the shared logic. A client either starts with the runtime in sdk/python or
-// sdk/typescript, which internal/test/e2e tests against real nodes, or imports it from a package
+// sdk/typescript, which internal/test/suite/clients tests against real nodes, or imports it from a package
 // (packages.go). The Go wrappers depend only on package client.
 package generate
 

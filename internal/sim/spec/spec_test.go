@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -49,16 +48,10 @@ func (c *Config) run(t *testing.T, files []*File) (*Report, string) {
 }
 
 // TestLibrary tests the library of built-in objects. It runs each object's spec (its Lua test file)
-// with a few seeds. "make specs" runs them with 200 seeds.
+// with the tier's seeds.
 func TestLibrary(t *testing.T) {
 	effort.Long(t)
-	seeds := effort.Pick[uint64](1, 2, 5)
-	if text := os.Getenv("SYNCSH_SPEC_SEEDS"); text != "" {
-		var err error
-		if seeds, err = strconv.ParseUint(text, 10, 64); err != nil {
-			t.Fatal(err)
-		}
-	}
+	seeds := uint64(effort.Seeds(1, 2, 200))
 	files := load(t, library)
 	for _, s := range scripts.All() {
 		name := strings.TrimSuffix(s.Name, ".lua") + lint.SpecEndings[0]
@@ -201,7 +194,7 @@ func TestSameSeedSameRun(t *testing.T) {
 }
 
 // TestDocs runs the examples in docs/TESTING.md, and checks that the document covers the whole test
-// API. make doctest and CI use the default seeds, as a reader does.
+// API. The integration tier uses the default seeds, as a reader does.
 func TestDocs(t *testing.T) {
 	effort.Long(t)
 	b, err := os.ReadFile("../../../docs/TESTING.md")

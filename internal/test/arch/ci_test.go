@@ -1,36 +1,42 @@
 package arch
 
 import (
+	"errors"
 	"go/ast"
 	"go/types"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/syncsh/syncsh/internal/test/effort"
 )
 
-// The workflow runs the steps of make integration as separate jobs, so it must list each of them.
-func TestWorkflowHasEveryStep(t *testing.T) {
-	find := func(file, pattern string) string {
-		text, err := os.ReadFile(filepath.Join(moduleRoot(t), file))
-		if err != nil {
-			t.Fatal(err)
+// A suite that no list names would pass silently. The workflow runs the steps of CI as separate jobs.
+func TestEverySuiteRuns(t *testing.T) {
+	integration := findIn(t, "Makefile", `\nINTEGRATION := ((.*\\\n)*.*)`)
+	release := findIn(t, "Makefile", `\nRELEASE_CHECK := ((.*\\\n)*.*)`)
+	jobs := findIn(t, ".github/workflows/ci.yml", `matrix:\s+steps:\n(( +[-#] .*\n)+)`)
+	names := func(list string) []string { return regexp.MustCompile(`[a-z]+`).FindAllString(list, -1) }
+	for _, step := range names(integration) {
+		if step != "nice" && !slices.Contains(names(jobs), step) {
+			t.Errorf("the workflow does not run the step %s", step)
 		}
-		m := regexp.MustCompile(pattern).FindSubmatch(text)
-		if m == nil {
-			t.Fatalf("%s has no match for %s", file, pattern)
-		}
-		return string(m[1])
 	}
-	recipe := find("Makefile", `\nintegration:.*\n((\t.*\n)+)`)
-	jobs := find(".github/workflows/ci.yml", `matrix:\s+steps:\n(( +[-#] .*\n)+)`)
-	for _, target := range regexp.MustCompile(`[a-z][a-z-]+`).FindAllString(recipe, -1) {
-		if target != "nice" && !strings.Contains(jobs, " "+target) {
-			t.Errorf("the workflow does not run make %s", target)
+	for _, pkg := range packages(t) {
+		suite, ok := strings.CutPrefix(pkg, "internal/test/suite/")
+		if !ok {
+			continue
+		}
+		lowest := findIn(t, pkg+"/main_test.go", `effort\.(\w*Package\w*)`)
+		if lowest == "IntegrationPackage" && !slices.Contains(names(integration), suite) {
+			t.Errorf("make integration does not run the suite %s", suite)
+		}
+		if lowest != "PackageOnRequest" && !slices.Contains(names(release), suite) {
+			t.Errorf("make release-check does not run the suite %s", suite)
 		}
 	}
 }
@@ -55,13 +61,13 @@ func TestTiersComeFromEffort(t *testing.T) {
 func TestStepsReportEveryFailure(t *testing.T) {
 	effort.Integration(t)
 	dir := t.TempDir()
-	const makefile = "one two three:\n\t@echo 2 passed, 0 failed\nbroken:\n\t@echo the cause; false\n"
-	if err := os.WriteFile(filepath.Join(dir, "Makefile"), []byte(makefile), 0o600); err != nil {
+	const step = "#!/bin/sh\nif [ $1 = broken ]; then echo the cause; exit 1; fi\necho 2 passed, 0 failed\n"
+	if err := errors.Join(os.Mkdir(dir+"/.ci", 0o700), os.WriteFile(dir+"/.ci/step", []byte(step), 0o700)); err != nil {
 		t.Fatal(err)
 	}
 	for stage, want := range map[string]string{
 		"one | nice two":         "6 passed, 0 failed\n",
-		"broken, one | nice two": "failed: make broken\n6 passed, 1 failed\n",
+		"broken, one | nice two": "failed: broken\n6 passed, 1 failed\n",
 	} {
 		steps := exec.Command(filepath.Join(moduleRoot(t), ".ci/steps"), stage, "three")
 		steps.Dir = dir

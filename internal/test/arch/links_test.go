@@ -62,7 +62,7 @@ var installedDir = flag.String("installed", "", "check the links of the installa
 // TestInstalledLinks checks that an installed manual links only to what is installed. TestInstall runs it.
 func TestInstalledLinks(t *testing.T) {
 	if *installedDir == "" {
-		t.Skip("run by make distcheck")
+		t.Skip("run by make integration ONLY=install")
 	}
 	pages := 0
 	err := filepath.WalkDir(*installedDir, func(path string, _ fs.DirEntry, err error) error {

@@ -3,7 +3,6 @@ package arch
 import (
 	"bytes"
 	"encoding/json"
-	"flag"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -11,11 +10,12 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
-)
 
-var targets = flag.String("targets", "", "type-check the binary for these platforms, such as 'darwin_arm64 windows_amd64'")
+	"github.com/syncsh/syncsh/internal/test/effort"
+)
 
 type importerFunc func(path string) (*types.Package, error)
 
@@ -25,10 +25,11 @@ func (f importerFunc) Import(path string) (*types.Package, error) { return f(pat
 // checking skips the function bodies of dependencies, so it takes seconds, whereas compiling would
 // take minutes.
 func TestTargets(t *testing.T) {
-	if *targets == "" {
-		t.Skip("run by make distcheck")
-	}
-	for target := range strings.FieldsSeq(*targets) {
+	effort.Integration(t)
+	for target := range strings.FieldsSeq(findIn(t, "contrib/dist.mk", `\nALL_TARGETS := (.*)`)) {
+		if target == runtime.GOOS+"_"+runtime.GOARCH {
+			continue
+		}
 		t.Run(target, func(t *testing.T) {
 			t.Parallel()
 			goos, goarch, _ := strings.Cut(target, "_")

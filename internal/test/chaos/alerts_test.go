@@ -5,7 +5,6 @@ package chaos
 import (
 	"context"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"io"
 	"maps"
@@ -21,8 +20,6 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 )
-
-var testAlerts = flag.Bool("alerts", false, "check that each fault raises one of the alerts in contrib/monitoring")
 
 const (
 	rulesFile = "../../../contrib/monitoring/alerts.yml"
@@ -89,9 +86,6 @@ func TestEveryFaultHasAnAlert(t *testing.T) {
 // TestAlerts injects each fault into a separate cluster, and evaluates the Prometheus alert rules
 // that we ship against that cluster's metrics. Without a fault, no alert may fire.
 func TestAlerts(t *testing.T) {
-	if !*testAlerts {
-		t.Skip("takes minutes: make alerts")
-	}
 	if _, err := exec.LookPath("promtool"); err != nil {
 		t.Skip("promtool is not installed: Debian has it in the package prometheus")
 	}

@@ -18,11 +18,10 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/test/effort"
 )
 
 const (
-	// defaultDuration is how long the test injects faults if $CHAOS_DURATION is not set.
-	defaultDuration = 12 * time.Second
 	// checkTimeout limits the time spent checking a history of calls for linearizability. An
 	// unfinished check proves nothing, so a timeout fails the test.
 	checkTimeout = 3 * time.Minute
@@ -42,7 +41,9 @@ type runConfig struct {
 // CHAOS_WAN and CHAOS_BREAK.
 func configFromEnv(t *testing.T) runConfig {
 	t.Helper()
-	s := runConfig{seed: rand.Uint64N(1_000_000), duration: defaultDuration, nodes: []int{3}, recordingBug: recordingBug(os.Getenv("CHAOS_BREAK"))}
+	s := runConfig{seed: rand.Uint64N(1_000_000), recordingBug: recordingBug(os.Getenv("CHAOS_BREAK"))}
+	s.duration = effort.Pick(12*time.Second, 12*time.Second, 2*time.Minute)
+	s.nodes = effort.Pick([]int{3}, []int{3}, []int{3, 5})
 	var err error
 	if text := os.Getenv("CHAOS_SEED"); text != "" {
 		if s.seed, err = strconv.ParseUint(text, 10, 64); err != nil {

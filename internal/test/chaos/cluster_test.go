@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"net/netip"
 	"os"
@@ -27,20 +26,12 @@ import (
 
 var patience = wiretest.Patience
 
-var binary string
-
 func TestMain(m *testing.M) {
-	const noTest = "^$"
-	effort.IntegrationPackage(noTest)
-	if flag.Lookup("test.run").Value.String() == noTest && effort.Quick() {
-		m.Run() // without building the binary
-		return
-	}
 	flags := []string{"-tags", "chaos"}
 	if os.Getenv("CHAOS_RACE") != "" { // the race detector is optional because it requires a C compiler
 		flags = append([]string{"-race"}, flags...)
 	}
-	nodetest.Main(m, &binary, flags...)
+	nodetest.Main(m, effort.IntegrationPackage(effort.NoTest), flags...)
 }
 
 // node is a syncsh node that runs as a separate process. It is restarted with the same data
@@ -133,7 +124,7 @@ func newClusterWithConfig(t testing.TB, config clusterConfig, n int, seed uint64
 	c := &cluster{t: t, config: config, links: newLinks(config.geography)}
 	if config.useKey {
 		c.keyFile = filepath.Join(t.TempDir(), "key")
-		if out, err := exec.Command(binary, "keygen", c.keyFile).CombinedOutput(); err != nil {
+		if out, err := exec.Command(nodetest.Binary, "keygen", c.keyFile).CombinedOutput(); err != nil {
 			t.Fatalf("keygen: %v: %s", err, out)
 		}
 	}
@@ -160,7 +151,7 @@ func newClusterWithConfig(t testing.TB, config clusterConfig, n int, seed uint64
 		name := fmt.Sprintf("n%d", i+1)
 		args := c.nodeArgs(i, name, "--expect", fmt.Sprint(n), "--join", c.advertised((i+1)%n), "--data", filepath.Join(dir, name))
 		c.nodes = append(c.nodes, &node{
-			Name: name, Binary: cmp.Or(config.binaries[i], binary), Args: append(args, nodeFlags...),
+			Name: name, Binary: cmp.Or(config.binaries[i], nodetest.Binary), Args: append(args, nodeFlags...),
 			cluster: c, seed: seed + uint64(i)<<32,
 		})
 	}
@@ -237,7 +228,7 @@ func (c *cluster) dialWithConfig(conf client.Config) *client.Client {
 // status returns the output of `syncsh status --json`, or nil if no node
 // responds.
 func (c *cluster) status() *client.Status {
-	return nodetest.Status(exec.Command(binary, c.withKey("status", "--json", "--timeout", "3s", "-c", strings.Join(c.addrs(0), ","))...))
+	return nodetest.Status(exec.Command(nodetest.Binary, c.withKey("status", "--json", "--timeout", "3s", "-c", strings.Join(c.addrs(0), ","))...))
 }
 
 // await waits until the condition is true. Meanwhile it restarts any nodes that exited after a disk
@@ -338,7 +329,7 @@ func TestProductionHasNoFaults(t *testing.T) {
 	if strings.Contains(string(out), "internal/test/fault") {
 		t.Error("a production binary contains internal/test/fault")
 	}
-	cmd := exec.Command(binary, "node", "--name", "n1", "--addr", "127.0.0.1:0", "--expect", "1", "--durability", "memory")
+	cmd := exec.Command(nodetest.Binary, "node", "--name", "n1", "--addr", "127.0.0.1:0", "--expect", "1", "--durability", "memory")
 	cmd.Env = append(os.Environ(), "SYNCSH_CHAOS=1")
 	cmd.Stdin = strings.NewReader("")
 	var exit *exec.ExitError

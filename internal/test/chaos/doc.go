@@ -2,7 +2,7 @@
 // -tags chaos, then kills, pauses and partitions nodes, injects disk and clock faults, and
 // checks what the clients observed. It contains only tests.
 //
-// Only a binary with that tag can inject disk and clock faults. These variables configure "make chaos":
+// Only a binary with that tag can inject disk and clock faults. These variables configure TestChaos:
 //
 //	CHAOS_DURATION=10m, CHAOS_NODES=5      length and cluster size
 //	CHAOS_SEED                             repeats the faults, but not their timing

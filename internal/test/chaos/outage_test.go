@@ -15,10 +15,11 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-var outageSeeds = flag.String("outages", "", "run the long tests with these seeds, such as 7 or 1-30")
+var outageSeeds = flag.String("outages", "1-11", "the seeds of TestOutages, such as 7 or 1-30")
 
 const (
 	// outageHold is how long a fault lasts. It exceeds every timeout of a connection or a client.
@@ -32,7 +33,7 @@ const (
 // A longFault is a class of fault, and what the cluster must do while it lasts. Unless noQuorum is
 // set, every client that may use any node must be served.
 type longFault struct {
-	// inject is nil for the faults that make chaos has too.
+	// inject is nil for the faults that TestChaos has too.
 	inject func(m *nemesis, s step, target int) (undo func())
 
 	atLeader bool   // the fault matters only there
@@ -57,9 +58,7 @@ var longFaults = map[string]longFault{
 // TestOutages holds each fault for longer than any timeout, on real processes and sockets. These runs
 // mostly wait, so they run side by side. Package outage has more faults of the network, in virtual time.
 func TestOutages(t *testing.T) {
-	if *outageSeeds == "" {
-		t.Skip("takes minutes: make outages")
-	}
+	effort.Release(t)
 	var first, last uint64
 	if n, _ := fmt.Sscanf(*outageSeeds, "%d-%d", &first, &last); n == 1 {
 		last = first
@@ -252,7 +251,7 @@ func within(limit time.Duration, condition func() bool) bool {
 	return true
 }
 
-// Every fault of make chaos that has a duration is also held for long.
+// Every fault of TestChaos that has a duration is also held for long.
 func TestEveryFaultIsHeldForLong(t *testing.T) {
 	var missing []string
 	for _, class := range faultClasses() {

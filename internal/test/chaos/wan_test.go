@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/test/nodetest"
 )
 
 // variant is a cluster configuration. BenchmarkWAN runs every measurement on each
@@ -28,7 +29,7 @@ type variant struct {
 }
 
 // BenchmarkWAN measures a cluster of three nodes whose links have added delay and limited
-// bandwidth. It fails if a measurement is outside its expected range. Run it with "make wan", which
+// bandwidth. It fails if a measurement is outside its expected range. Run it with "make bench ONLY=wan", which
 // passes -benchtime 1x.
 func BenchmarkWAN(b *testing.B) {
 	variants := []variant{{name: "equal"}, {name: "unequal", threeRegions: true}, {name: "key", useKey: true}}
@@ -244,8 +245,8 @@ func benchFailover(b *testing.B, c *cluster) {
 // for process startup.
 func benchOneShotCall(b *testing.B, c *cluster) {
 	args := c.withKey("call", "kv", "set", "k", "v", "-c", c.links.proxies[c.leader()].addr.String())
-	took := timeEach(b, 9, func() error { return exec.Command(binary, args...).Run() })
-	startup := timeEach(b, 9, func() error { return exec.Command(binary, "version").Run() })
+	took := timeEach(b, 9, func() error { return exec.Command(nodetest.Binary, args...).Run() })
+	startup := timeEach(b, 9, func() error { return exec.Command(nodetest.Binary, "version").Run() })
 	trips, maxTrips := float64(took[0]-startup[0])/float64(c.links.geography.clientRoundTrip), 5.0
 	// If one node runs an older binary, the cluster may be limited to state machine version 1. In
 	// that version, opening a client session requires a Raft commit, so allow one more round trip.

@@ -15,14 +15,16 @@
 //   - A test that needs a tool besides Go and the shell, or that is too slow for the race detector,
 //     begins with [Integration].
 //
-// Tests in internal/test/e2e and internal/test/chaos belong to make integration without saying so:
-// see [IntegrationPackage].
+// The tests of real processes, in internal/test/suite and internal/test/chaos, get their lowest tier from their
+// package: see [IntegrationPackage] and [ReleasePackage].
 package effort
 
 import (
 	"flag"
 	"fmt"
 	"os"
+	"strconv"
+	"strings"
 	"testing"
 )
 
@@ -41,6 +43,19 @@ func Pick[T any](quick, integration, release T) T {
 	default:
 		panic(fmt.Sprintf("%s=%s: expected quick, integration or release", tierVariable, tier))
 	}
+}
+
+// Seeds is like [Pick] for a number of seeds, but the variable SEEDS overrides it.
+func Seeds(quick, integration, release int) int {
+	text := os.Getenv("SEEDS")
+	if text == "" {
+		return Pick(quick, integration, release)
+	}
+	n, err := strconv.Atoi(text)
+	if err != nil || n < 1 { // a test would pass without testing anything
+		panic(fmt.Sprintf("SEEDS=%s: expected a positive number", text))
+	}
+	return n
 }
 
 // Quick reports whether the current tier is that of make test.
@@ -67,8 +82,24 @@ func Integration(t testing.TB) {
 	}
 }
 
+// Release skips the rest of a test, except in make release-check.
+func Release(t testing.TB) {
+	t.Helper()
+	if Pick(true, true, false) {
+		t.Skip("run by make release-check, or with TEST_TIER=release")
+	}
+}
+
+// OnRequest skips a measurement, which belongs to no tier, unless -run has its name.
+func OnRequest(t testing.TB) {
+	t.Helper()
+	if !strings.Contains(flag.Lookup("test.run").Value.String(), t.Name()) {
+		t.Skip("run by make bench RUN=" + t.Name())
+	}
+}
+
 // Long is like [Integration], but a test that is selected with -run also runs in the quick tier. That is
-// how make race runs the long tests of some packages.
+// how the race detector runs the long tests of some packages.
 func Long(t testing.TB) {
 	t.Helper()
 	if flag.Lookup("test.run").Value.String() == "" {
@@ -76,17 +107,44 @@ func Long(t testing.TB) {
 	}
 }
 
+// NoTest is the argument of [IntegrationPackage] for a package of which make test runs nothing.
+const NoTest = "^$"
+
 // IntegrationPackage, called from TestMain, leaves all tests of a package to make integration, except
 // those that match the regular expression quickTests. Tests that are selected with -run or -bench
-// always run, by default in the integration tier.
-func IntegrationPackage(quickTests string) {
-	flag.Parse()
-	run := flag.Lookup("test.run").Value
-	selected := run.String() != "" || flag.Lookup("test.bench").Value.String() != ""
-	switch {
-	case selected && os.Getenv(tierVariable) == "":
-		os.Setenv(tierVariable, "integration")
-	case !selected && Quick():
-		run.Set(quickTests)
+// always run, by default in the integration tier. It reports whether any test may run.
+func IntegrationPackage(quickTests string) bool {
+	if selectTier("integration") || !Quick() {
+		return true
 	}
+	flag.Set("test.run", quickTests)
+	return quickTests != NoTest
+}
+
+// ReleasePackage is like [IntegrationPackage], but leaves all tests to make release-check.
+func ReleasePackage() bool {
+	if selectTier("release") || Pick(false, false, true) {
+		return true
+	}
+	flag.Set("test.run", NoTest)
+	return false
+}
+
+// PackageOnRequest is like [IntegrationPackage], but no tier runs the package's tests.
+func PackageOnRequest() bool {
+	if selectTier("integration") {
+		return true
+	}
+	flag.Set("test.run", NoTest)
+	return false
+}
+
+// selectTier reports whether -run or -bench selects tests. If so, the given tier becomes the default.
+func selectTier(tier string) bool {
+	flag.Parse()
+	selected := flag.Lookup("test.run").Value.String() != "" || flag.Lookup("test.bench").Value.String() != ""
+	if selected && os.Getenv(tierVariable) == "" {
+		os.Setenv(tierVariable, tier)
+	}
+	return selected
 }

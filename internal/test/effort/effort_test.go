@@ -84,3 +84,39 @@ func TestIntegrationPackage(t *testing.T) {
 		}
 	}
 }
+
+// A package runs from its lowest tier on, and in any tier if its tests are selected.
+func TestLowestTierOfAPackage(t *testing.T) {
+	defer func(flags *flag.FlagSet, args []string) { flag.CommandLine, os.Args = flags, args }(flag.CommandLine, os.Args)
+	integration := func() bool { return IntegrationPackage(NoTest) }
+	for _, c := range []struct {
+		tier, run string
+		want      [3]bool // from integration on, from release on, on request
+	}{
+		{"quick", "", [3]bool{false, false, false}},
+		{"integration", "", [3]bool{true, false, false}},
+		{"release", "", [3]bool{true, true, false}},
+		{"quick", "Some", [3]bool{true, true, true}},
+	} {
+		for i, lowest := range []func() bool{integration, ReleasePackage, PackageOnRequest} {
+			t.Setenv(tierVariable, c.tier)
+			os.Args = []string{"test", "-test.run=" + c.run}
+			flag.CommandLine = flag.NewFlagSet("test", flag.PanicOnError)
+			run := flag.String("test.run", "", "")
+			flag.String("test.bench", "", "")
+			if got := lowest(); got != c.want[i] || got == (*run == NoTest) {
+				t.Errorf("TEST_TIER=%s -run=%s, package %d: got %v and -run=%s, want %v", c.tier, c.run, i, got, *run, c.want[i])
+			}
+		}
+	}
+}
+
+func TestSeedsOverrideTheTier(t *testing.T) {
+	t.Setenv(tierVariable, "integration")
+	for seeds, want := range map[string]int{"": 2, "7": 7} {
+		t.Setenv("SEEDS", seeds)
+		if got := Seeds(1, 2, 3); got != want {
+			t.Errorf("SEEDS=%s: got %d, want %d", seeds, got, want)
+		}
+	}
+}

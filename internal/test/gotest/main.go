@@ -9,7 +9,7 @@
 // The message passed to t.Skip determines how a skipped test is listed:
 //
 //	t.Skip("tmux is not installed")       a missing tool
-//	t.Skip("takes minutes: make memory")  another target runs it: not listed
+//	t.Skip("run by make release-check")   another target runs it: not listed
 package main
 
 import (

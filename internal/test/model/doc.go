@@ -21,7 +21,7 @@
 // and add it to the "oracles" table. To assert that runs reach a state, add a row to the
 // "expected" table.
 //
-//	make model                                    # more seeds
+//	make release-check ONLY=model                 # more seeds
 //	go test ./internal/test/model -seed 17 -v     # one seed, with its log
 //	go test ./internal/test/model -version 2      # an earlier machine version, which fails
 package model

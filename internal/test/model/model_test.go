@@ -14,10 +14,11 @@ import (
 )
 
 var (
-	seeds   = flag.Uint64("seeds", 9, "number of seeds")
 	seed    = flag.Uint64("seed", 0, "run only this seed, and log its commands")
 	version = flag.Int("version", luafsm.MachineVersion, "machine version")
 )
+
+func seeds() uint64 { return uint64(effort.Seeds(9, 9, 1000)) }
 
 type oracle struct {
 	name  string
@@ -65,7 +66,7 @@ var requiredSituations = map[string]func(s step) bool{
 }
 
 func TestModel(t *testing.T) {
-	first, last := uint64(1), *seeds
+	first, last := uint64(1), seeds()
 	if *seed > 0 {
 		first, last = *seed, *seed
 	} else if effort.Quick() {

@@ -1,4 +1,4 @@
-// Package nodetest runs `syncsh node` processes for tests.
+// Package nodetest builds the command, and runs nodes and clusters of real processes for tests.
 package nodetest
 
 import (

@@ -64,7 +64,7 @@ func TestRandomOutages(t *testing.T) {
 	if *seeds == 0 {
 		effort.Integration(t)
 	}
-	for seed := range cmp.Or(*seeds, 4) {
+	for seed := range cmp.Or(*seeds, effort.Seeds(4, 4, 200)) {
 		memnet.Run(t, fmt.Sprint(seed), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(uint64(seed), 1))
 			p := newPlan(rng)

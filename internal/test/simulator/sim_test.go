@@ -4,7 +4,6 @@ import (
 	"errors"
 	"os"
 	"runtime/debug"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -12,7 +11,7 @@ import (
 )
 
 const (
-	// seedsThorough is the number of seeds that "make thorough" runs. With that many seeds, every
+	// With seedsThorough seeds, every
 	// situation that stats.go counts must occur at least once, unless it is marked as optional.
 	seedsThorough = 300
 	// If the test runs at least faultCheckSeedsMin seeds, then each class of fault must have been
@@ -26,17 +25,9 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// TestSeeds runs the simulator with the seeds 1, 2, 3 and so on. SYNCSH_SIM_SEEDS overrides how
-// many seeds it runs.
+// TestSeeds runs the simulator with the seeds 1, 2, 3 and so on.
 func TestSeeds(t *testing.T) {
-	seeds := effort.Pick[uint64](12, 80, seedsThorough)
-	if s := os.Getenv("SYNCSH_SIM_SEEDS"); s != "" {
-		n, err := strconv.ParseUint(s, 10, 32)
-		if err != nil {
-			t.Fatalf("SYNCSH_SIM_SEEDS: %v", err)
-		}
-		seeds = n
-	}
+	seeds := uint64(effort.Seeds(12, 80, faultCheckSeedsMin))
 	total := playAll(1, seeds, func(seed uint64, err error) bool {
 		t.Error(report(seed, err))
 		return true

@@ -1,0 +1,59 @@
+package clienttest
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/syncsh/syncsh/internal/test/nodetest"
+	"github.com/syncsh/syncsh/internal/wire/wiretest"
+)
+
+const TokenSecret = "0123456789abcdef0123456789abcdef"
+
+// OptionalLogins returns the flags of a node that has logins, but also serves clients without one.
+func OptionalLogins(t testing.TB) []string {
+	key := filepath.Join(t.TempDir(), "cluster.key")
+	if out, err := exec.Command(nodetest.Binary, "keygen", key).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	return []string{"--key-file", key, "--insecure"}
+}
+
+// GatewayLogin returns a connection string with which visitors may call and read everything. The node at addr
+// must have optionalLogins.
+func GatewayLogin(t testing.TB, addr string) string {
+	login, err := exec.Command(nodetest.Binary, "user", "add", "site", "call", "read", "as:visitor:*", "-c", addr, "--timeout", wiretest.Patience.String()).Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return strings.TrimSpace(string(login))
+}
+
+// StartGateway starts a gateway for the audience "notes", at which notes.greeting is public. Without flags,
+// it verifies tokens with tokenSecret.
+func StartGateway(t testing.TB, connect string, flags ...string) *nodetest.Member {
+	if flags == nil {
+		file := filepath.Join(t.TempDir(), "secret")
+		if err := os.WriteFile(file, []byte(TokenSecret), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		flags = []string{"--secret-file", file}
+	}
+	g := &nodetest.Member{Addr: wiretest.Addrs(t, 1)[0]}
+	g.Name, g.Binary, g.Env = "gateway", nodetest.Binary, []string{"SYNCSH_CONNECT=" + connect}
+	g.Args = append([]string{"gateway", "--addr", g.Addr, "--audience", "notes", "--public", "notes.greeting"}, flags...)
+	if err := g.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		nodetest.Finish(t, g)
+		if strings.Contains(g.Log(), "eyJ") {
+			t.Errorf("the gateway's log, which must have no token:\n%s", nodetest.Tail(g.Log(), 30))
+		}
+	})
+	g.AwaitLine(t, "msg=ready")
+	return g
+}

@@ -1,0 +1,2 @@
+// Package bench has the measurements of real processes that BENCHMARKS.md reports.
+package bench

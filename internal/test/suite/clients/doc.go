@@ -1,0 +1,2 @@
+// Package clients tests the generated Python, TypeScript and Go clients against real nodes.
+package clients

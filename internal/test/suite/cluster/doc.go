@@ -1,0 +1,2 @@
+// Package cluster kills, pauses, fills, secures and replaces real nodes, and checks what survives.
+package cluster

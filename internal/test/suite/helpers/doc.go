@@ -1,0 +1,3 @@
+// Package helpers runs the clients of all languages together under faults, with their helpers for locks, jobs
+// and subscriptions.
+package helpers

@@ -1,0 +1,2 @@
+// Package install tests the packages, and each way to install or embed syncsh.
+package install

@@ -1,0 +1,195 @@
+package large
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/test/nodetest"
+)
+
+var largeSpilledMiB = flag.Int("spilled.mib", 256, "the MiB of each node in TestLargeSpilled")
+
+const (
+	spilledCallPeriod = time.Second / 2000
+	spilledWaitMax    = 2 * time.Second
+	spilledFiles      = 1000
+	spilledFileBytes  = 1000
+)
+
+// TestLargeSpilled operates a busy cluster whose state is twice the memory of a node, without the page cache, and
+// prints what each step takes. No call may be lost or refused, or wait long for a snapshot, and a replaced node must
+// catch up with one transfer.
+func TestLargeSpilled(t *testing.T) {
+	r := startLargeRun(t, *largeSpilledMiB)
+	r.files, r.fileBytes = spilledFiles, spilledFileBytes
+	r.RaiseQuota(r.admin, int64(*largeSpilledMiB)<<21)
+	for range r.files {
+		nodetest.NoError(t, r.put(r.admin))
+	}
+	leader := r.leader()
+	r.step("fill the quota", leader, r.fillQuota)
+	r.snapshot(r.Nodes...)
+	s := r.AwaitHealthy(3)
+	fmt.Printf("on nodes of %d MiB, %d records have %d MiB of a quota of %d, and a snapshot %d\n",
+		*largeSpilledMiB, r.records, s.State.Bytes>>20, s.State.Quota>>20, s.Nodes[0].SnapshotBytes>>20)
+	if s.State.Bytes>>20 < int64(*largeSpilledMiB)*19/10 {
+		t.Fatal("the state is not twice the memory")
+	}
+
+	stopEvicting := r.evictPageCache()
+	defer stopEvicting()
+	stopUpdating := r.creditAtRate()
+	defer stopUpdating()
+	r.step("update at random", leader, func() { time.Sleep(10 * time.Second) })
+	for range 2 {
+		if cost := r.step("snapshot on all nodes", leader, r.snapshotAndDrain); cost.longest > spilledWaitMax {
+			t.Errorf("a call has waited %v during a snapshot, want at most %v", cost.longest, spilledWaitMax)
+		}
+	}
+	replaced := r.Nodes[slices.IndexFunc(r.Nodes, func(p *nodetest.Member) bool { return p != leader })]
+	r.step("replace "+replaced.Name, replaced, func() {
+		replaced.Kill()
+		nodetest.NoError(t, os.Rename(replaced.Data, replaced.Data+"-lost"))
+		replaced.MustStart(t)
+		r.Await("a transfer to "+replaced.Name, func() bool { return snapshotsInstalled(replaced) > 0 })
+		r.awaitTolerance()
+	})
+	r.step("end the updates", leader, stopUpdating) // or those that are queued would count in the next step
+	stopEvicting()
+	if read := diskReadMiB(t, leader); read > 0 {
+		fmt.Printf("these steps ran without the page cache: the leader has read %d MiB from the disk\n", read)
+	} else {
+		fmt.Println("these steps ran WITH the page cache, which this file system does not give up")
+	}
+
+	r.step("write values of 1 KB", leader, func() { r.measureRewriting(leader) })
+	r.verify(replaced)
+}
+
+// fillQuota inserts records until the quota refuses more.
+func (r *largeRun) fillQuota() {
+	const batch = 2000
+	for {
+		err := r.call(r.admin, "accounts", "add", r.records+1, r.records+batch)
+		if client.CodeOf(err) == client.CodeBudget {
+			return
+		}
+		nodetest.NoError(r.T, err)
+		r.records += batch
+	}
+}
+
+func (r *largeRun) creditAtRandom() error {
+	r.credits.Add(1)
+	number := rand.IntN(r.records)
+	return r.call(r.admin, "accounts", "credit", number, number, r.records)
+}
+
+// creditAtRate starts calls on schedule, whether or not earlier ones have ended, until the returned function is called.
+func (r *largeRun) creditAtRate() (stop func()) {
+	ctx, cancel := context.WithCancel(r.T.Context())
+	var calls sync.WaitGroup
+	calls.Go(func() {
+		for due := time.Now(); ctx.Err() == nil; due = due.Add(spilledCallPeriod) {
+			time.Sleep(time.Until(due))
+			calls.Go(func() {
+				if err := r.creditAtRandom(); err != nil && ctx.Err() == nil {
+					r.T.Errorf("a call has failed at %v: %v", time.Now(), err)
+					cancel()
+				}
+			})
+		}
+	})
+	return func() {
+		cancel()
+		calls.Wait()
+	}
+}
+
+// snapshotAndDrain has all nodes write a snapshot, and waits for the calls that queued meanwhile.
+func (r *largeRun) snapshotAndDrain() {
+	r.snapshot(r.Nodes...)
+	nodetest.NoError(r.T, r.creditAtRandom())
+}
+
+// measureRewriting prints how much the leader's snapshots write for each byte of calls, when the size of the log causes them.
+func (r *largeRun) measureRewriting(leader *nodetest.Member) {
+	const snapshots, callers = 3, 8
+	ctx, stop := context.WithCancel(r.T.Context())
+	var puts sync.WaitGroup
+	defer puts.Wait()
+	defer stop()
+	for range callers {
+		puts.Go(func() {
+			for ctx.Err() == nil {
+				if err := r.put(r.admin); err != nil {
+					r.T.Errorf("a call has failed at %v: %v", time.Now(), err)
+					return
+				}
+			}
+		})
+	}
+	r.awaitSnapshots(leader, snapshotsWritten(leader)+1)
+	before := r.puts.Load()
+	r.awaitSnapshots(leader, snapshotsWritten(leader)+snapshots)
+	sent := float64(r.puts.Load()-before) * spilledFileBytes / snapshots
+	s := r.AwaitHealthy(3)
+	fmt.Printf("a snapshot follows each %.1f MiB of values: for each of their bytes it rewrites %.0f of the state, in %.1f of its file\n",
+		sent/(1<<20), float64(s.State.Bytes)/sent, float64(s.Nodes[0].SnapshotBytes)/sent)
+}
+
+// evictPageCache keeps dropping the nodes' open files from the page cache, until the returned function is called. Unlike
+// a cgroup, that needs no privileges. It leaves the nodes less cache than a cgroup of their size would.
+func (r *largeRun) evictPageCache() (stop func()) {
+	ctx, cancel := context.WithCancel(r.T.Context())
+	var evictions sync.WaitGroup
+	for _, p := range r.Nodes {
+		evictions.Go(func() {
+			for ; ctx.Err() == nil; time.Sleep(500 * time.Millisecond) {
+				evictOpenFiles(p)
+			}
+		})
+	}
+	return func() {
+		cancel()
+		evictions.Wait()
+	}
+}
+
+// evictOpenFiles ignores errors, since a node closes files and restarts at any time. The bytes that it reads from the
+// disk show the effect. The scratch file has no name, so it is opened through /proc.
+func evictOpenFiles(p *nodetest.Member) {
+	links, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", p.Pid()))
+	for _, link := range links {
+		if target, _ := os.Readlink(link); !strings.HasPrefix(target, p.Data+"/") {
+			continue
+		}
+		if file, err := os.Open(link); err == nil {
+			unix.Fadvise(int(file.Fd()), 0, 0, unix.FADV_DONTNEED) // dirty pages are written now, and dropped next time
+			file.Close()
+		}
+	}
+}
+
+// diskReadMiB returns what a node has read from a disk rather than from the page cache.
+func diskReadMiB(t *testing.T, p *nodetest.Member) int64 {
+	counts, err := os.ReadFile(fmt.Sprintf("/proc/%d/io", p.Pid()))
+	nodetest.NoError(t, err)
+	bytes, err := strconv.ParseInt(string(regexp.MustCompile(`read_bytes: (\d+)`).FindSubmatch(counts)[1]), 10, 64)
+	nodetest.NoError(t, err)
+	return bytes >> 20
+}

@@ -1,0 +1,2 @@
+// Package manual runs the commands in README.md, the manual and examples/ verbatim.
+package manual

@@ -1,0 +1,2 @@
+// Package replicate tests copies in PostgreSQL.
+package replicate
