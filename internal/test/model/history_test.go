@@ -133,6 +133,17 @@ func changesCode(s step) bool {
 	return c.Kind.Deploys() || c.Kind == command.Upgrade || c.Kind == command.DropAll || (c.Kind == command.Drop && slices.Contains(prototypes, c.Object))
 }
 
+// deployRefusal returns the error of a real deploy after a log index, or "" if that deploy succeeds.
+func deployRefusal(r *run, scripts []command.Script, after raft.Index) string {
+	m := newMachine()
+	for _, e := range r.entries {
+		if e.Index <= after {
+			apply(m, e.Entry, nil)
+		}
+	}
+	return execute(m, command.AppendDeploy(nil, 0, 0, scripts)).Message
+}
+
 func rehearse(r *run, p *history.Past, scripts []command.Script, from, to raft.Index) error {
 	found, err := p.Rehearse(context.Background(), scripts, uint64(from), uint64(to))
 	unfinished := r.steps[to].runningMigrations+r.steps[to].haltedMigrations > 0
@@ -141,6 +152,9 @@ func rehearse(r *run, p *history.Past, scripts []command.Script, from, to raft.I
 			// Accept the error if a migration was in progress or the state quota was full, because
 			// a real deploy might also fail in those situations.
 			return nil
+		}
+		if refusal := deployRefusal(r, scripts, to); refusal != "" && strings.HasSuffix(err.Error(), refusal) {
+			return nil // for example, the data doesn't match a schema that was suspended
 		}
 		return fmt.Errorf("rehearse from %d to %d: %w", from, to, err)
 	}
