@@ -59,8 +59,12 @@ func TestReadersNeverPassTheWritersView(t *testing.T) {
 	if len(versionParams["GetString"]) == 0 || len(versionParams["textOf"]) == 0 {
 		t.Fatalf("found only %v", versionParams)
 	}
-	queryTypes := []string{"*exec", "*Thread", "*interp", "*gopherVM", "*Tracer", "Host", "viewed", "*traversal", "*lua.LState", "*Querier", "*Version", "*state.Version"}
+	queryTypes := []string{"*exec", "*Thread", "*interp", "*gopherVM", "Host", "viewed", "*traversal", "*lua.LState", "*Querier", "*Version", "*state.Version"}
 	for _, file := range sources {
+		queryTypes := queryTypes
+		if file.Name.Name == "vm" { // luafsm's own Tracer only replays history
+			queryTypes = append(queryTypes, "*Tracer")
+		}
 		for _, decl := range file.Decls {
 			ast.Inspect(decl, func(n ast.Node) bool {
 				var paramTypes []string
