@@ -18,12 +18,15 @@ import (
 
 // A past release's directory has a history from a month ago, and no record of its limits. A start with the
 // default is refused if the release predates that default, because --history may have kept more.
-// Release 0.17 has applied the default already, so its directory starts.
+// Release 0.17 has applied the default already, so its directory starts. Later releases record their limits.
 func TestOldHistoryUnderTheDefault(t *testing.T) {
 	effort.Long(t)
 	eachRelease(t, func(t *testing.T, fixtures string) {
 		data := unpack(t, fixtures)
 		version, history := restoreBackup(fixtures).Version(), filepath.Join(data, persist.HistoryDir)
+		if version > 15 {
+			return
+		}
 		if version == 15 { // its fixture has none, and any older snapshot will do
 			older := unpack(t, filepath.Join("testdata", "05c23bf5"))
 			if err := os.Rename(filepath.Join(older, persist.HistoryDir), history); err != nil {

@@ -17,11 +17,21 @@ if [ "$machine" -ge 16 ]; then
 fi
 ./syncsh node --name n1 --addr "$addr" --data data --expect 1 --history 1GB --insecure "${uploads[@]}" 2>log &
 ./syncsh status --wait 30s
-./syncsh deploy $(./syncsh scripts --library | awk 'NR > 1 {print $1}')
+library=$(./syncsh scripts --library | awk 'NR > 1 {print $1}')
+if [ "$machine" -ge 16 ]; then # the ledger begins as that of release 0.17, and converts its payments below
+	cp -r src/scripts earlier
+	git -C "$here" show 2955ab37:scripts/ledger.lua >earlier/ledger.lua
+	./syncsh deploy earlier/ledger.lua
+	library=$(grep -vx ledger <<<"$library")
+fi
+./syncsh deploy $library
 ./syncsh deploy "$here/probe.lua"
 ./syncsh settings session_ttl 2592000
 ./syncsh user add anna read call:counter >"$out/login"
 ./syncsh run "$here/before.lua"
+if [ "$machine" -ge 16 ]; then
+	./syncsh deploy ledger
+fi
 SYNCSH_KEY_FILE= SYNCSH_CONNECT=$(cat "$out/login") ./syncsh call counter inc
 if [ "$machine" = 1 ]; then
 	./syncsh snapshot
@@ -54,6 +64,9 @@ tar -czf "$out/data.tar.gz" --owner=0 --group=0 -C data .
 cp cluster.key "$out"
 if [ -d destination ]; then
 	cp -r destination "$out"
+fi
+if [ "$machine" -ge 16 ]; then
+	. "$here/spilled.sh"
 fi
 mkdir -p src/internal/test/release
 cp -r "$here" "$here/../replay_test.go" src/internal/test/release
