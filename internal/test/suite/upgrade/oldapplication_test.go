@@ -19,7 +19,7 @@ import (
 // startup files.
 type oldApplication struct {
 	c                      *nodetest.Cluster
-	script, prices, report string
+	script, prices         string
 	destination, oldBackup string
 
 	oldLedger int    // the version of the last release's ledger
@@ -40,12 +40,10 @@ func startOldApplication(t *testing.T) *oldApplication {
 		c:           c,
 		script:      "testdata/upgrade/shop.lua",
 		prices:      filepath.Join(c.Dir, "prices.csv"),
-		report:      filepath.Join(c.Dir, "report.lua"),
 		destination: filepath.Join(c.Dir, "backups"),
 	}
 	app.oldBackup = filepath.Join(app.destination, "before.snap")
 	nodetest.NoError(t, os.WriteFile(app.prices, []byte("item,price\ntea,$4.50\n"), 0o600))
-	nodetest.NoError(t, os.WriteFile(app.report, []byte(`print(shop:cards_issued(), ...)`), 0o600))
 
 	c.CLI, c.Key = released, filepath.Join(c.Dir, "cluster.key")
 	c.Env = []string{"SYNCSH_CONNECT=" + c.Connect()}
@@ -64,7 +62,7 @@ func startOldApplication(t *testing.T) *oldApplication {
 		s := c.Status()
 		return s != nil && s.Backup != nil && s.Backup.Location != ""
 	})
-	c.Syncsh("import", "shop", "set_price", app.prices)
+	c.Syncsh("import", "shop", "set_price", app.prices, "--type", "price=string")
 	c.Syncsh("backup", app.oldBackup)
 	for _, command := range app.oldCommands() {
 		c.Syncsh(command.before...)

@@ -30,10 +30,7 @@ func TestGeneratedSignaturesOfRelease(t *testing.T) {
 
 // announcedBreaks are the declarations that the changelog says have changed, in Python without the prefix Async.
 // Empty the list after recording a release.
-var announcedBreaks = []string{
-	"Pqueue.Configure", "Queue.Configure", // the result has every option
-	"Dict.set", "Kv.set", "Kv.swap", "Lease.attach", "Value.set", "Value.set_version", "Value.swap", // the value is required
-}
+var announcedBreaks = []string{}
 
 // generateBuiltins returns a binary's client for the built-in objects in its source tree.
 func generateBuiltins(t *testing.T, program, tree, language string) string {

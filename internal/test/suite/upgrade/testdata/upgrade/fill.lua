@@ -1,4 +1,4 @@
--- Gives the application its data. The ledger gets more payments than it converts in one step.
+-- Gives the application its data.
 shop:add_card(400000000000012, "ann")
 
 ledger:configure{key_ttl = 86400, statements = true}
