@@ -125,12 +125,6 @@ func (c *Client) beginBackup(ctx context.Context) (wire.Backup, error) {
 //
 // A node keeps only its latest entries in memory, and only if it uploads its log. For others, the error has CodeNotFound.
 func (c *Client) RecentLog(ctx context.Context, after uint64) (frame []byte, err error) {
-	c.mu.Lock()
-	tooOld := c.cur != nil && c.cur.node.Version < wire.RecentLogSince
-	c.mu.Unlock()
-	if tooOld {
-		return nil, &Error{Code: CodeNotFound, Message: "recent log: the node runs an earlier release"}
-	}
 	res, err := c.Exec(ctx, wire.OpRecentLog, Stale, wire.AppendRecentLog(nil, after))
 	if err != nil {
 		return nil, err

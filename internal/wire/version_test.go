@@ -13,7 +13,7 @@ func TestPick(t *testing.T) {
 		theirs Versions
 		want   int
 	}{
-		{"", Versions{10, 11}, 11}, // release 0.17
+		{"", Versions{11, 12}, 12}, // release 0.18
 		{"", Versions{4, Version + 1}, Version},
 		{"x", Versions{4, Version + 1}, Version + 1},
 		{"", Versions{4, 10}, 0},
@@ -24,7 +24,7 @@ func TestPick(t *testing.T) {
 			t.Errorf("%v with %v: %d, %v", Spoken(), c.theirs, got, err)
 		}
 	}
-	if _, err := Pick(Versions{3, 3}); !strings.HasPrefix(err.Error(), "local protocol 11-12, remote 3: no protocol version in common") {
+	if _, err := Pick(Versions{3, 3}); !strings.HasPrefix(err.Error(), "local protocol 12, remote 3: no protocol version in common") {
 		t.Error(err)
 	}
 }
