@@ -491,4 +491,27 @@ copy(rows)`)))
 		with:    "bad_argument: setting state_bytes: the voters hold at most 1048576 bytes, because a voter has no data directory (--data), or too little disk space for cold data",
 		without: "bad_argument: setting state_bytes: the voters hold at most 1048576 bytes, because a voter has no data directory (--data), or has it on tmpfs",
 	},
+	"quirkNoDeadlines": {
+		script: `local T = object("t", {indexes = {rows = {by_due = {"due", fire = "ring"}}}})
+---@private
+function T.replicated:ring(key) end
+function T.replicated:run() return "ran" end`,
+		with:    `script: t.lua:1: object t: index by_due: takes one to eight fields, such as "profile.email folded" or "score desc", and unique = true`,
+		without: "ran",
+	},
+	"quirkEmptyIndexNeedsRoom": {
+		run: func(r *rig) string {
+			const methods = ` function T:init() self.rows, self.text = {}, ("x"):rep(10000) end`
+			r.mustDeploy("t.lua", `local T = object "t"`+methods)
+			r.fillQuota()
+			return r.deploy("t.lua", `local T = object("t", {indexes = {rows = {by_n = {"n"}}}})`+methods).Code.String()
+		},
+		with:    "budget",
+		without: "ok",
+	},
+	"quirkNoPagingAdvice": {
+		run:     func(r *rig) string { return r.deployAndRun(scriptWithBody(`for i = 1, 1001 do emit("e") end`)).Message },
+		with:    "t.lua:4: too many events in one call; emit at most 1000, each with more data",
+		without: "t.lua:4: too many events in one call; emit at most 1000, or make at most 1000 payments: work in pages, with one call for each",
+	},
 }

@@ -20,7 +20,7 @@ type PendingPage struct {
 	Next   string // empty on the last page
 }
 
-// A PendingTimer is a timer that has yet to fire.
+// A PendingTimer is a timer that has yet to fire, or the next row of an index with deadlines.
 type PendingTimer struct {
 	ID     uint64 `json:"id"`
 	Object string `json:"object"`
@@ -28,6 +28,9 @@ type PendingTimer struct {
 	Args   []byte `json:"-"`      // a msgpack array; nil if it is too long to list
 	DueAt  int64  `json:"due_at"` // log clock, Unix milliseconds
 }
+
+// IsDeadline reports whether t is a row, which has no id.
+func (t PendingTimer) IsDeadline() bool { return t.ID == 0 }
 
 func AppendPendingTimers(b []byte, q PendingQuery) []byte {
 	b = codec.AppendUint(codec.AppendArrayLen(b, queryLengths[PendingTimers]), uint64(PendingTimers))

@@ -38,7 +38,7 @@ func (m *clockedMachine) restoreHolding() int {
 		m.t.Fatal(err)
 	}
 	m.now = time.Now()
-	return r.result.Held
+	return r.result.Held.Timers
 }
 
 // Overdue timers wait for a retry, even across a deploy and in machine versions that keep few failed timers

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/internal/access"
+	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/persist"
 	"github.com/syncsh/syncsh/raft"
 )
@@ -43,7 +44,7 @@ type Result struct {
 	ClockAhead time.Duration
 	ClockReset bool
 
-	Held int // the result of luafsm.Machine.HoldOverdue
+	Held luafsm.Held
 }
 
 // Backup fills a data directory from a backup file. The node will have the given name and address.
@@ -60,7 +61,7 @@ func Backup(file string, target *Target, name, addr string, o Options) (Result, 
 // Recover makes the node in dir the only voter of a new cluster. It returns the
 // subdirectory that holds the old files, and Result.Held. The old argument is the result of inspecting dir,
 // or nil to resume an interrupted recovery.
-func Recover(dir string, old *persist.Contents, o Options) (replaced string, held int, err error) {
+func Recover(dir string, old *persist.Contents, o Options) (replaced string, held luafsm.Held, err error) {
 	var self raft.Member
 	if old != nil {
 		member, _ := old.Configuration().Member(old.Identity.NodeID)

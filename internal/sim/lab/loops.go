@@ -19,12 +19,12 @@ const (
 )
 
 // timerLoops watches the timers of one state machine for a method that runs without end. A burst lasts
-// for as long as some timer that was set without a delay is pending.
+// for as long as some timer that was set without a delay is pending. A row that a call makes due counts as such a timer.
 type timerLoops struct {
 	w      *World
-	setAt  int64             // the log clock when the last such timer was set
-	delays map[int64]float64 // by id, the delays of those that are pending
-	runs   map[loop]int      // the runs without progress in this burst
+	setAt  int64                    // the log clock when the last such timer was set
+	delays map[luafsm.Cause]float64 // the delays of those that are pending
+	runs   map[loop]int             // the runs without progress in this burst
 }
 
 // A loop holds the runs that count towards one limit. Late runs count for all instances of a prototype
@@ -42,18 +42,19 @@ func (l *timerLoops) TimerEnded(call luafsm.TimerCall) {
 	if call.Due > l.setAt { // timers fire in the order of their deadlines, so the burst is over
 		l.delays, l.runs = nil, nil
 	}
-	before, continues := l.delays[call.ID]
-	delete(l.delays, call.ID)
+	before, continues := l.delays[call.Cause]
+	delete(l.delays, call.Cause)
 	next := call.Next
-	if !l.w.conf.StopLoops || next.ID == 0 || next.Seconds > 0 {
+	if !l.w.conf.StopLoops || next.Cause == (luafsm.Cause{}) || next.Seconds > 0 {
 		return
 	}
 	if l.delays == nil {
-		l.delays, l.runs = map[int64]float64{}, map[loop]int{}
+		l.delays, l.runs = map[luafsm.Cause]float64{}, map[loop]int{}
 	}
 	l.setAt = call.Clock
-	l.delays[next.ID] = next.Seconds
-	if late := next.Seconds < 0; !late || (continues && next.Seconds <= before) {
+	l.delays[next.Cause] = next.Seconds
+	late := next.Seconds < 0 || next.Cause.Timer == 0 // a row that catches up has no reason to hide its time
+	if !late || (continues && next.Seconds <= before) {
 		l.count(call, late)
 	}
 }
@@ -66,8 +67,15 @@ func (l *timerLoops) count(call luafsm.TimerCall, late bool) {
 		key.owner = call.Prototype
 		most, why = lateRunsMax, "its due time has passed, and does not advance"
 	}
+	kind := "timer"
+	if call.Cause.Timer == 0 {
+		kind = "deadline"
+	}
+	if call.Next.Cause.Timer == 0 {
+		why = "each call makes another row due"
+	}
 	l.runs[key]++
 	if l.runs[key] > most && l.w.err == nil {
-		l.w.err = fmt.Errorf("the timer %s:%s has run %d times without a pause: %s", call.Object, call.Method, most, why)
+		l.w.err = fmt.Errorf("the %s %s:%s has run %d times without a pause: %s", kind, call.Object, call.Method, most, why)
 	}
 }

@@ -31,8 +31,8 @@ func TestTimerLoops(t *testing.T) {
 		clock := int64(start)
 		for i := range c.runs {
 			job := i % c.jobs
-			next := luafsm.TimerDelay{ID: int64(1 + i + c.jobs), Seconds: c.delay(job, i/c.jobs)}
-			loops.TimerEnded(luafsm.TimerCall{ID: int64(1 + i), Object: fmt.Sprint("acme", job), Prototype: "fees", Method: "charge", Due: clock, Clock: clock, Next: next})
+			next := luafsm.TimerDelay{Cause: luafsm.Cause{Timer: int64(1 + i + c.jobs)}, Seconds: c.delay(job, i/c.jobs)}
+			loops.TimerEnded(luafsm.TimerCall{Cause: luafsm.Cause{Timer: int64(1 + i)}, Object: fmt.Sprint("acme", job), Prototype: "fees", Method: "charge", Due: clock, Clock: clock, Next: next})
 			clock += int64(max(next.Seconds, 0) * 1000)
 		}
 		got := fmt.Sprint(w.Err())
