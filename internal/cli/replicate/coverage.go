@@ -12,17 +12,11 @@ func (s *session) checkCoverage(t *table) error {
 	if !t.coversInstances() || s.Partial || len(t.members) == 0 {
 		return nil
 	}
-	coverage, err := s.pages.Coverage(t.object)
-	switch {
-	case err != nil:
+	complete, err := s.pages.ReadsAllOf(t.object)
+	if err != nil || complete {
 		return err
-	case coverage == scan.Partial:
-		return refusef("%s would be incomplete, because the login may not read all of @%s; permit read:@%[2]s, or copy only what it may read with --partial", t.text, t.object)
-	case coverage == scan.Unknown && !t.warnedOfGap:
-		t.warnedOfGap = true
-		s.Warn(coverage.Gap(t.object))
 	}
-	return nil
+	return refusef("%s would be incomplete, because the login may not read all of @%s; permit read:@%[2]s, or copy only what it may read with --partial", t.text, t.object)
 }
 
 // lostIfChanged turns a denial into scan.ErrLost if objects have been created or dropped since they were listed.
