@@ -68,7 +68,7 @@ func (t *table) checkOmitted(replace bool) error {
 
 // addOmittedColumn upgrades a statusTable that was created before it had that column, if this job needs it.
 func (g *target) addOmittedColumn() error {
-	if !slices.ContainsFunc(g.tables, func(t *table) bool { return t.omitted != nil }) {
+	if !slices.ContainsFunc(g.tables, func(t *table) bool { return t.omitted != nil || t.withheld != nil }) {
 		return nil
 	}
 	exists, err := g.value("select attname from pg_attribute where attrelid = $1::regclass and attname = 'omitted'", statusTable)
@@ -84,7 +84,11 @@ func (g *target) recordOmitted(t *table) error {
 		return nil
 	}
 	t.withheld = t.omitted
-	_, err := g.exec("update "+statusTable+" set omitted = nullif($2::jsonb, 'null') where relation = $1::regclass", t.relation(), jsonList(t.omitted))
+	return g.recordWithheld(t)
+}
+
+func (g *target) recordWithheld(t *table) error {
+	_, err := g.exec("update "+statusTable+" set omitted = nullif($2::jsonb, 'null') where relation = $1::regclass", t.relation(), jsonList(t.withheld))
 	return err
 }
 

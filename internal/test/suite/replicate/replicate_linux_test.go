@@ -158,7 +158,7 @@ func TestReplicateFollowsEveryWriter(t *testing.T) {
 	}
 }
 
-// A user's index, view, grant and column survive a repair and three deploys. A view that prevents a retype stops
+// A user's index, view, grant and column survive a repair and three deploys. A view that prevents a drop or a retype stops
 // the copy at its index, until it is dropped.
 func TestReplicateFollowsTheSchema(t *testing.T) {
 	w := newWarehouse(t, 1).start(shopScript(1, "table<integer, {cents: integer, zip: integer, paid: boolean}>", ""))
@@ -175,8 +175,11 @@ func TestReplicateFollowsTheSchema(t *testing.T) {
 
 	w.follow("shop.orders")
 	w.deploy(shopScript(2, "table<integer, {cents: integer, zip: integer, rate: number}>", "for _, o in pairs(self.orders) do o.paid, o.rate = nil, 0.5 end"))
+	w.awaitRows("select error like '%view sums%drop what depends on it%' from syncsh.replication", "t")
+	w.pg.expect("select * from sums", "55|10")
+	w.pg.must("drop view sums")
 	w.awaitSame("select _key, zip, rate from shop.orders")
-	w.pg.expect("select * from sums", "55|0")
+	w.pg.expect("select count(*) from pg_attribute where attrelid = 'shop.orders'::regclass and attname = 'paid'", "0")
 
 	w.deploy(shopScript(3, "table<integer, {cents: integer, zip: string}>", "for _, o in pairs(self.orders) do o.rate, o.zip = nil, 'D' .. o.zip end"))
 	w.awaitRows("select error like '%view zips%' from syncsh.replication", "t")

@@ -229,3 +229,62 @@ func TestReplicateOnAStrictServer(t *testing.T) {
 	admin("create database latin owner etl encoding 'LATIN1' template template0")
 	w.once(1, "use one with UTF8", "firm.orgs", "--to", "postgres://etl@"+w.pg.addr+"/latin")
 }
+
+// The user's collation hides no change, and an update is no insert.
+func TestReplicateUpdatesInPlace(t *testing.T) {
+	w := newWarehouse(t, 1).start(shopScript(1, "table<string, {name: string}>", ""))
+	w.Syncsh("exec", "shop.orders = {a = {name = 'de la cruz'}, b = {name = 'x'}}")
+	w.once(0, "2 written", "shop.orders")
+	if _, err := w.pg.query("create collation shop.anycase (provider = icu, locale = 'und-u-ks-level2', deterministic = false)"); err != nil {
+		t.Skipf("needs PostgreSQL 12 with ICU: %v", err)
+	}
+	w.pg.must(`alter table shop.orders alter name type text collate shop.anycase, alter _key type text collate shop.anycase, add number serial;
+		create table shop.arrivals (name text);
+		create function shop.arrive() returns trigger language plpgsql as $$ begin insert into shop.arrivals values (new._key); return new; end $$;
+		create trigger arrive before insert on shop.orders for each row execute procedure shop.arrive()`)
+
+	w.Syncsh("exec", "shop.orders.a.name = 'De La Cruz' shop.orders.B, shop.orders.b = shop.orders.b, nil")
+	follower := w.follow("shop.orders") // which begins with a scan
+	w.awaitRows("select _key, name, number from shop.orders", "B|x|3\na|De La Cruz|1")
+	w.Syncsh("exec", "shop.orders.a.name = 'DE LA CRUZ' shop.orders.b, shop.orders.B = shop.orders.B, nil")
+	w.awaitRows("select _key, name, number from shop.orders", "a|DE LA CRUZ|1\nb|x|4")
+	w.pg.expect("select * from shop.arrivals", "B\nb")
+	if log := follower.Log(); strings.Contains(log, "retrying") {
+		t.Errorf("a round has failed:\n%s", log)
+	}
+}
+
+// A table from a dump is still a copy, with the user's column and the omitted field. A lookalike is not.
+func TestReplicateRecognizesARestoredTable(t *testing.T) {
+	w := newWarehouse(t, 1).start(firmScript)
+	w.once(0, "", "firm.bills", "--omit", "firm.bills.org")
+	w.pg.must("alter table firm.bills add note text default 'mine'; comment on table firm.bills is 'also mine'")
+	dump := filepath.Join(w.Dir, "bills.dump")
+	nodetest.NoError(t, w.pg.client("pg_dump", "--format", "custom", "-t", "firm.bills", "-f", dump))
+	w.Syncsh("exec", "firm.bills[1].cents = 6")
+	nodetest.NoError(t, w.pg.client("pg_restore", "--clean", dump))
+
+	w.once(1, "was copied without the field", "firm.bills")
+	w.once(0, "1 written", "firm.bills", "--omit", "firm.bills.org")
+	w.pg.expect("select cents, note from firm.bills", "6|mine\n7|mine")
+	w.pg.expect("select relation, omitted, error from syncsh.replication", `firm.bills|["org"]|`)
+
+	w.pg.must("alter table firm.bills rename to old; create table firm.bills (like firm.old including all)")
+	w.once(1, "was not created by", "firm.bills", "--omit", "firm.bills.org")
+}
+
+// Release 0.18 left the column of a removed field as NULL, and wrote no label. A view on that column stops nothing.
+func TestReplicateKeepsAnAbandonedColumn(t *testing.T) {
+	w := newWarehouse(t, 1).start(firmScript)
+	w.once(0, "", "firm.bills")
+	w.pg.must(`alter table firm.bills add former text, add recent text default 'filled';
+		comment on constraint bills_pkey on firm.bills is null;
+		update syncsh.replication set columns = columns || '["former", "recent"]';
+		create view report as select cents, former from firm.bills`)
+	for range 2 {
+		w.once(0, "0 written", "firm.bills")
+	}
+	w.pg.expect("select attname from pg_attribute where attrelid = 'firm.bills'::regclass and attname in ('former', 'recent')", "former")
+	w.pg.must("drop view report; alter table firm.bills drop former")
+	w.once(0, "0 written", "firm.bills")
+}
