@@ -25,7 +25,7 @@ func serverCommands(t *testing.T) map[string][]string {
 	key := filepath.Join(t.TempDir(), "cluster.key")
 	requireOutput(t, "new key", "keygen", key)
 	startProcess(t, "--addr", addr, "--key-file", key).AwaitLine(t, "msg=ready")
-	login, err := exec.Command("syncsh", "user", "add", "site", "call", "as:visitor:*", "-c", addr, "--key-file", key, "--timeout", patience.String()).Output()
+	login, err := exec.Command("syncsh", "user", "add", "site", "call:counter.inc", "as:visitor:*", "-c", addr, "--key-file", key, "--timeout", patience.String()).Output()
 	if err != nil {
 		t.Fatal(err)
 	}

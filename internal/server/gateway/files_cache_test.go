@@ -48,7 +48,7 @@ func TestSettledFileIsHashedOnce(t *testing.T) {
 
 // A cached file is overwritten by one with the same size and modification time, and then rolled back.
 func TestCachesNoticeRollback(t *testing.T) {
-	s := newFileServer(t.TempDir())
+	s := newFileServer(t.TempDir(), "")
 	s.hashes.now = func() time.Time { return time.Now().Add(time.Hour) }
 	name := writeFile(t, filepath.Join(s.dir, "app.js"), "")
 	var tag string

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"compress/gzip"
+	"encoding/pem"
 	"fmt"
 	"io"
 	"net/http"
@@ -13,6 +14,9 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/internal/secure"
+	"github.com/syncsh/syncsh/internal/server/node"
+	"github.com/syncsh/syncsh/internal/test/cluster"
+	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
 const acceptGzip = "Accept-Encoding: gzip"
@@ -30,7 +34,7 @@ func (s *fileServer) get(path string, headers ...string) *httptest.ResponseRecor
 
 // A returning visitor gets a file exactly if its content has changed, whatever its time says.
 func TestFilesAreValidatedByContent(t *testing.T) {
-	s := newFileServer(t.TempDir())
+	s := newFileServer(t.TempDir(), "")
 	today := time.Now()
 	deploy := func(text string, modified time.Time) {
 		file := writeFile(t, filepath.Join(s.dir, indexFile), strings.Repeat(text, 1000))
@@ -59,7 +63,7 @@ func TestFilesAreValidatedByContent(t *testing.T) {
 }
 
 func TestFilesAreCompressed(t *testing.T) {
-	s := newFileServer(t.TempDir())
+	s := newFileServer(t.TempDir(), "")
 	text := strings.Repeat("export const a = 1;\n", 200)
 	writeFile(t, filepath.Join(s.dir, "app.js"), text)
 	writeFile(t, filepath.Join(s.dir, "photo.png"), text)
@@ -96,7 +100,7 @@ func TestFilesAreCompressed(t *testing.T) {
 
 // A download continues exactly if its first part has the same version and encoding as the rest.
 func TestTextDownloadResumes(t *testing.T) {
-	s := newFileServer(t.TempDir())
+	s := newFileServer(t.TempDir(), "")
 	text := strings.Repeat("tea,3\n", 1000)
 	file := writeFile(t, filepath.Join(s.dir, "sales.json"), text)
 	expect := func(name, tag string, status int, want string) {
@@ -114,7 +118,7 @@ func TestTextDownloadResumes(t *testing.T) {
 
 // BenchmarkFiles compares the cost of serving a script of 1 MB as it is, compressed, and not at all.
 func BenchmarkFiles(b *testing.B) {
-	s := newFileServer(b.TempDir())
+	s := newFileServer(b.TempDir(), "")
 	var script []byte
 	for i := 0; len(script) < 1e6; i++ {
 		script = fmt.Appendf(script, "export const a%x = %d;\n", i*7919, i*i)
@@ -137,7 +141,7 @@ func BenchmarkFiles(b *testing.B) {
 }
 
 func TestExportedRoutes(t *testing.T) {
-	s := newFileServer(t.TempDir())
+	s := newFileServer(t.TempDir(), "")
 	for _, name := range []string{"index.html", ".html", "about.html", "blog.html", "blog/v1.2.html", "help.html", "help/index.html", "terms", "terms.html"} {
 		writeFile(t, filepath.Join(s.dir, name), name)
 	}
@@ -153,7 +157,7 @@ func TestExportedRoutes(t *testing.T) {
 
 // A key is not served under any name, even in part, or if it appears after the start.
 func TestClusterKeyIsNotServed(t *testing.T) {
-	s := newFileServer(t.TempDir())
+	s := newFileServer(t.TempDir(), "")
 	key := secure.NewKey().Line()
 	for name, text := range map[string]string{
 		"cluster.key":  key + "\n",
@@ -167,5 +171,50 @@ func TestClusterKeyIsNotServed(t *testing.T) {
 	writeFile(t, filepath.Join(s.dir, "hashes.txt"), "sha256-"+key)
 	if w := s.get("/hashes.txt"); w.Code != http.StatusOK {
 		t.Errorf("a file with a hash got %d, want 200", w.Code)
+	}
+}
+
+// A private file keeps the gateway from starting, and is withheld if it appears later.
+func TestPrivateFiles(t *testing.T) {
+	privateKey := string(pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: []byte("key")}))
+	certificate := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: []byte("public")}))
+	for _, c := range []struct{ name, content, kind string }{
+		{"tls.key", privateKey, "a private key"},
+		{"both.pem", certificate + privateKey, "a private key"},
+		{"cluster.key", secure.NewKey().Line(), "a cluster key"},
+		{"config/logins", "SYNCSH_CONNECT=syncsh://ann:" + secure.NewSecret().String() + "@10.0.0.1:7400", "a login"},
+		{"n1/log", "SYNCSHWL" + strings.Repeat("x", 2*credentialBytesMax), "a node's data"},
+		{".well-known/a.snap", "SYNCSHSN", "a node's data"},
+		{"token.secret", "0123", "the tokens' secret"},
+
+		{"tls.crt", certificate, ""},
+		{"jose.js", `if (!text.startsWith("-----BEGIN PRIVATE KEY-----")) throw new TypeError("-----END PRIVATE KEY-----")`, ""},
+		{"help.html", "log in with syncsh://USER:SECRET@HOST", ""},
+	} {
+		dir := t.TempDir()
+		conf := Config{Files: dir, SecretFile: filepath.Join(dir, "token.secret")}
+		s := newFileServer(dir, conf.SecretFile)
+		writeFile(t, filepath.Join(dir, ".hidden", c.name), c.content)
+		if err := conf.checkFiles(); err != nil {
+			t.Errorf("%s in a directory that is not served: %v", c.name, err)
+		}
+
+		writeFile(t, filepath.Join(dir, c.name), c.content)
+		err, status := conf.checkFiles(), s.get("/"+c.name).Code
+		if c.kind == "" && (err != nil || status != http.StatusOK) {
+			t.Errorf("%s: got the error %v and the status %d, want it served", c.name, err, status)
+		}
+		if c.kind != "" && (!strings.Contains(fmt.Sprint(err), c.name+", which has "+c.kind) || status != http.StatusNotFound) {
+			t.Errorf("%s: got the error %v and the status %d, want it withheld as %s", c.name, err, status, c.kind)
+		}
+	}
+}
+
+// The gateway knows the files that a real node writes.
+func TestDataDirectoryIsPrivate(t *testing.T) {
+	conf := Config{Files: t.TempDir()}
+	cluster.StartNode(t, node.Config{Name: "n1", Addr: wiretest.Addrs(t, 1)[0], Expect: 1, Data: filepath.Join(conf.Files, "n1")})
+	if err := conf.checkFiles(); !strings.Contains(fmt.Sprint(err), "a node's data") {
+		t.Errorf("got %v, want a refusal", err)
 	}
 }

@@ -94,6 +94,7 @@ var operations = []struct {
 	{wire.OpQuery, command.AppendListRules(nil), anyone},
 	{wire.OpQuery, command.AppendUnreadable(nil, "board"), anyone},
 	{wire.OpQuery, command.AppendCallable(nil, "board", "mine"), anyone},
+	{wire.OpQuery, command.AppendPermissions(nil), anyone},
 	{wire.OpQuery, command.AppendQueues(nil), allReaders},
 	{wire.OpQuery, command.AppendListSchemas(nil, "board"), anyone},
 	{wire.OpQuery, command.AppendCatalogQuery(nil, command.CatalogQuery{Others: 10, Names: []string{"hidden_tenant"}}), anyone},

@@ -4,9 +4,11 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/test/nodetest"
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
@@ -22,14 +24,39 @@ func OptionalLogins(t testing.TB) []string {
 	return []string{"--key-file", key, "--insecure"}
 }
 
-// GatewayLogin returns a connection string with which visitors may call and read everything. The node at addr
-// must have optionalLogins.
+// GatewayLogin returns a connection string with which visitors may read everything, and call the methods that are
+// deployed now. The node at addr must have OptionalLogins.
 func GatewayLogin(t testing.TB, addr string) string {
-	login, err := exec.Command(nodetest.Binary, "user", "add", "site", "call", "read", "as:visitor:*", "-c", addr, "--timeout", wiretest.Patience.String()).Output()
+	c := nodetest.Dial(t.Context(), t, client.Config{Addrs: strings.Split(addr, ",")})
+	defer c.Close()
+	args := append([]string{"user", "add", "site", "-c", addr, "--timeout", wiretest.Patience.String()}, GatewayPermissions(t, c)...)
+	login, err := exec.Command(nodetest.Binary, args...).Output()
 	if err != nil {
 		t.Fatal(err)
 	}
 	return strings.TrimSpace(string(login))
+}
+
+// GatewayPermissions returns the widest permissions that a gateway accepts. They name each deployed method.
+func GatewayPermissions(t testing.TB, c *client.Client) []string {
+	const namesMax = 64 // in one permission
+	d, err := c.Describe(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	var methods []string
+	for _, o := range d.Objects {
+		for _, m := range o.Methods {
+			if o.Prototype == "" {
+				methods = append(methods, "@"+o.Name+"."+m.Name)
+			}
+		}
+	}
+	permissions := []string{"read", "as:visitor:*"}
+	for some := range slices.Chunk(methods, namesMax) {
+		permissions = append(permissions, "call:"+strings.Join(some, ","))
+	}
+	return permissions
 }
 
 // StartGateway starts a gateway for the audience "notes", at which notes.greeting is public. Without flags,

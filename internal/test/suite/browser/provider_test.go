@@ -82,7 +82,7 @@ func TestGatewayWithProvider(t *testing.T) {
 	c.StartAll()
 	c.Syncsh("status", "--wait", "60s", "-c", c.Connect())
 	c.Syncsh("deploy", "../testdata/gateway/notes.lua", "-c", c.Connect())
-	login := c.Syncsh("user", "add", "site", "call:notes.*", "as:visitor:*", "-c", c.Connect())
+	login := c.Syncsh("user", "add", "site", "call:notes.add,notes.mine,notes.greeting", "as:visitor:*", "-c", c.Connect())
 
 	public := t.TempDir()
 	var gateways []*nodetest.Member

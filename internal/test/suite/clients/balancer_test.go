@@ -235,7 +235,7 @@ func (r *balancedRun) createObjects() {
 		r.call("lock", "try_acquire", "gate-"+name, "test", 86400)
 	}
 	var err error
-	r.secret, err = r.admin.AddUser(r.T.Context(), "app", "call", "read", "as:visitor:*")
+	r.secret, err = r.admin.AddUser(r.T.Context(), "app", clienttest.GatewayPermissions(r.T, r.admin)...)
 	r.must(err)
 }
 

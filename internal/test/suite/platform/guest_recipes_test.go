@@ -102,7 +102,7 @@ func checkRestarts(t *testing.T, g *guest, admin string) {
 		syncsh call counter inc`, "3")
 	g.expect(t, "a gateway keeps serving after SIGHUP", prelude+`
 		echo 0123456789abcdef0123456789abcdef >token.secret
-		site=$(syncsh user add site call:counter 'as:visitor:*' --key-file cluster.key -c 10.0.0.1:7400)
+		site=$(syncsh user add site call:counter.inc 'as:visitor:*' --key-file cluster.key -c 10.0.0.1:7400)
 		sudo systemd-run --unit gateway --setenv SYNCSH_CONNECT="$site" syncsh gateway --audience shop --secret-file "$PWD/token.secret"
 		await curl -fs http://127.0.0.1:8080/readyz
 		sudo systemctl kill -s HUP gateway
