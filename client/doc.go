@@ -77,10 +77,9 @@
 // time.Time, is a string. MarshalJSON is never called, and a type that is no struct is sent
 // as its underlying type.
 //
-// A time.Duration in a struct is sent and scanned as nanoseconds, but the built-in objects use seconds.
-// It is refused as an argument and inside an any, where nothing declares its unit.
-// Pass d.Seconds() and scan into a float64, tag the field `syncsh:"ttl,seconds"`, or use the
-// typed wrappers that "syncsh generate go" writes.
+// A time.Duration is sent only as a struct's field whose tag names its unit: `syncsh:"ttl,seconds"`, as the
+// built-in objects expect, or `syncsh:"ttl,nanoseconds"`. Elsewhere pass d.Seconds(), or use the typed wrappers
+// that "syncsh generate go" writes. Without the option seconds, a duration is scanned as nanoseconds.
 //
 // # Locks and queues
 //

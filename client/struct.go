@@ -19,6 +19,7 @@ type field struct {
 	index     []int
 	omitEmpty bool
 	seconds   bool // the field is a time.Duration that is encoded in seconds
+	unitless  bool // it has a time.Duration, and its tag names no unit
 }
 
 // A layout describes a struct type.
@@ -78,10 +79,12 @@ func (l *layout) addFields(t reflect.Type, path []int, outer []reflect.Type) {
 			}
 		case f.IsExported():
 			warnOfTag(t, f, inner)
+			seconds := slices.Contains(options[1:], "seconds") && inner == durationType
 			l.fields = append(l.fields, field{
 				name: cmp.Or(options[0], f.Name), index: index,
 				omitEmpty: slices.Contains(options[1:], "omitempty") || slices.Contains(options[1:], "omitzero"),
-				seconds:   slices.Contains(options[1:], "seconds") && inner == durationType,
+				seconds:   seconds,
+				unitless:  !seconds && !slices.Contains(options[1:], "nanoseconds") && holdsDuration(f.Type),
 			})
 		}
 	}
@@ -92,8 +95,9 @@ func (l *layout) addFields(t reflect.Type, path []int, outer []reflect.Type) {
 func warnOfTag(t reflect.Type, f reflect.StructField, inner reflect.Type) {
 	for _, option := range strings.Split(f.Tag.Get("syncsh"), ",")[1:] {
 		omits := option == "omitempty" || option == "omitzero"
-		if option != "" && !omits && (option != "seconds" || inner != durationType) {
-			typeWarner.warn("the option %q of the field %s is ignored: expected omitempty, or seconds on a time.Duration (in %v)", option, f.Name, t)
+		isUnit := (option == "seconds" && inner == durationType) || (option == "nanoseconds" && holdsDuration(inner))
+		if option != "" && !omits && !isUnit {
+			typeWarner.warn("the option %q of the field %s is ignored: expected omitempty, or seconds or nanoseconds on a time.Duration (in %v)", option, f.Name, t)
 		}
 	}
 }
@@ -118,6 +122,9 @@ func appendStruct(b []byte, v reflect.Value, depth int) ([]byte, error) {
 		if err != nil || f.omitted(value) { // the error means that an embedded pointer is nil
 			continue
 		}
+		if f.unitless {
+			return nil, f.errNoUnit(value.Type())
+		}
 		if f.seconds {
 			value = reflect.ValueOf(time.Duration(reflect.Indirect(value).Int()).Seconds())
 		}
@@ -127,6 +134,33 @@ func appendStruct(b []byte, v reflect.Value, depth int) ([]byte, error) {
 		n++
 	}
 	return append(codec.AppendMapLen(b, n), entries...), nil
+}
+
+// holdsDuration reports whether t is a time.Duration, or consists of pointers, slices, arrays and maps that lead to one.
+func holdsDuration(t reflect.Type) bool {
+	for range valueDepthMax { // a type may be its own element
+		switch t.Kind() {
+		case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
+			t = t.Elem()
+		default:
+			return t == durationType
+		}
+	}
+	return false
+}
+
+// errNoUnit returns the error for a unitless field of type t. Its tags keep the field's key and omitempty.
+func (f field) errNoUnit(t reflect.Type) error {
+	options := f.name
+	if f.omitEmpty {
+		options += ",omitempty"
+	}
+	inSeconds := "use float64 seconds"
+	if t == durationType || t == reflect.PointerTo(durationType) {
+		inSeconds = fmt.Sprintf("tag the field `syncsh:\"%s,seconds\"`", options)
+	}
+	return fmt.Errorf("%s: a time.Duration has no unit in Lua; %s, as the built-in objects expect, or tag it `syncsh:\"%s,nanoseconds\"` if it is already stored that way",
+		f.name, inSeconds, options)
 }
 
 func (f field) omitted(v reflect.Value) bool {
