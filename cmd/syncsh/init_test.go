@@ -194,34 +194,3 @@ func TestLanguageServer(t *testing.T) {
 		t.Errorf("%v\n%s", err, out)
 	}
 }
-
-// With the settings that LIBRARY.md gives, the language server finds a mistyped global in a module,
-// and accepts the objects.
-func TestLanguageServerFindsMistypedGlobal(t *testing.T) {
-	effort.Integration(t)
-	program, err := exec.LookPath("lua-language-server")
-	if err != nil {
-		t.Skip("lua-language-server is not installed: conda-forge has it")
-	}
-	dir := t.TempDir()
-	if _, err := writeProject(dir); err != nil {
-		t.Fatal(err)
-	}
-	settings, err := os.ReadFile(filepath.Join(dir, ".luarc.json"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	edit := strings.NewReplacer(`"undefined-global", `, "", "{", `{"diagnostics.globals": ["kv", "votes"],`)
-	for name, text := range map[string]string{
-		".luarc.json": edit.Replace(string(settings)),
-		"store.lua":   `return {home = os.getenv("HOME"), put = function(key, value) kv:set(key, vlaue) end}`,
-	} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	out, err := exec.Command(program, "--check="+dir, "--logpath="+t.TempDir()).CombinedOutput()
-	if err == nil || strings.Count(string(out), "Undefined global") != 1 || !strings.Contains(string(out), "`vlaue`") {
-		t.Errorf("got the error %v and\n%s\nwant only vlaue to be reported", err, out)
-	}
-}

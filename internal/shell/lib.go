@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -114,15 +115,15 @@ func (s *Session) setGlobal(name string, v lua.LValue) {
 
 // globalIndex is the __index metamethod of the global table. It resolves the names of
 // cluster objects, returns nil for names that were assigned earlier, and raises an error
-// for any other name, except in a module.
+// for any other name, except for probedGlobals in a module.
 func (s *Session) globalIndex(l *lua.LState) int {
 	name, ok := l.Get(2).(lua.LString)
 	if !ok {
 		return Return(l, lua.LNil)
 	}
 	if _, ok := s.Object(string(name)); !ok { // a shadowed object reappears once its variable is nil
-		if inModule(l) {
-			return Return(l, s.moduleGlobal(l, string(name)))
+		if slices.Contains(probedGlobals, string(name)) && inModule(l) {
+			return Return(l, lua.LNil)
 		}
 		if name == "_" && s.last != nil {
 			return Return(l, s.lastResult(l))
@@ -135,8 +136,12 @@ func (s *Session) globalIndex(l *lua.LState) int {
 			if s.catalog.leaderless.Load() {
 				s.Raise(l, notKnown(fmt.Sprintf("no object or variable '%s'", string(name))))
 			}
-			l.RaiseError("no object or variable '%s'%s", string(name), cmp.Or(luacode.NameHint(string(name)), s.methodsOnly(l, string(name)),
-				catalog.OrHiddenFrom(s.conf.User)+catalog.SuggestObject(string(name), s.globalNames())))
+			hint := cmp.Or(luacode.NameHint(string(name)), s.methodsOnly(l, string(name)),
+				catalog.OrHiddenFrom(s.conf.User)+catalog.SuggestObject(string(name), s.globalNames()))
+			if inModule(l) {
+				hint += fmt.Sprintf(" (if it is optional, assign %s = nil before the module reads it)", string(name))
+			}
+			l.RaiseError("no object or variable '%s'%s", string(name), hint)
 		}
 	}
 	return Return(l, s.proxyOf(string(name)))

@@ -4,7 +4,6 @@ import (
 	"os"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/shell/shelltest"
@@ -13,7 +12,9 @@ import (
 const portableModule = `local M = {engine = jit and "luajit" or "plain"}
 function M.probe() return jit, _G.jit, loadstring("return jit")(), _ end
 function M.count() return counter:get() end
-function M.later() return later and later:get() end
+function M.later() return later:get() end
+function M.save(value) counter:inc(vlaue) end
+function M.quiet() return not DEBUG end
 function M.call(f) f() end
 return M`
 
@@ -37,7 +38,7 @@ func withPortableModule(t *testing.T, f *shelltest.Cluster) (*Session, func(stri
 	return s, input
 }
 
-func TestUnknownGlobalIsNilOnlyInModule(t *testing.T) {
+func TestProbedGlobalIsNilOnlyInModule(t *testing.T) {
 	_, input := withPortableModule(t, shelltest.New())
 	for code, want := range map[string]string{
 		`m.probe()`:                           "nil nil nil nil",
@@ -52,30 +53,30 @@ func TestUnknownGlobalIsNilOnlyInModule(t *testing.T) {
 	}
 }
 
-func TestModuleAsksOnceASecond(t *testing.T) {
+func TestUnknownGlobalInModule(t *testing.T) {
 	f := shelltest.New()
-	s, input := withPortableModule(t, f)
-	before, began := len(f.Asked()), time.Now()
-	if got := input(`for i = 1, 1000 do assert(m.later() == nil) end`); got != "" {
-		t.Fatal(got)
+	_, input := withPortableModule(t, f)
+	expect := func(code, want string) {
+		t.Helper()
+		if got := input(code); !strings.Contains(got, want) {
+			t.Errorf("%s: got %q, want %q", code, got, want)
+		}
 	}
-	if got, most := len(f.Asked())-before, 1+int(time.Since(began)/recheckEvery); got > most {
-		t.Errorf("got %d queries, want at most %d", got, most)
-	}
-
+	expect(`m.save(5)`, "no object or variable 'vlaue'")
+	expect(`m.count()`, "0")
+	expect(`m.quiet()`, "assign DEBUG = nil before the module reads it")
+	expect(`DEBUG = nil return m.quiet()`, "true")
 	f.Create("later", "counter")
-	s.absent.until["later"] = s.absent.until["later"].Add(-recheckEvery)
-	if got := input(`m.later()`); got != "0" {
-		t.Errorf("a second after another client created the object: got %q, want 0", got)
-	}
+	expect(`"got " .. m.later()`, "got 0")
 }
 
-func TestModuleWorksWithoutLeader(t *testing.T) {
+func TestProbeMakesNoRequest(t *testing.T) {
 	f := shelltest.New()
-	f.Alone = true
 	_, input := withPortableModule(t, f)
-	if got := input(`m.later()`); got != "nil" {
-		t.Errorf("got %q, want nil", got)
+	input(`m.count()`)
+	before := len(f.Asked())
+	if input(`m.probe()`); len(f.Asked()) != before {
+		t.Errorf("got the requests %v, want none", f.Asked()[before:])
 	}
 }
 
@@ -97,41 +98,26 @@ func TestPortableModuleInLocalMethod(t *testing.T) {
 	}
 }
 
-// A module's test of an optional global waits for the cluster, so callbacks run in the middle of a
-// statement. Either remedy of LIBRARY.md prevents the request, and so also its failure in an outage.
-func TestOptionalGlobalInModule(t *testing.T) {
-	const sum = `local money = require "money"
-		local total = 0
-		for i = 1, 5 do counter.async:inc(1, function() total = total + money.cents(1) done = done + 1 end) end
-		while done < 5 do sleep(0.001) end
-		return total`
-	for _, c := range []struct {
-		setup, test string
-		asks        bool
-	}{
-		{``, `DEBUG`, true},
-		{`DEBUG = nil`, `DEBUG`, false},
-		{``, `rawget(_G, "DEBUG")`, false},
+// Debian's libraries, which internal/lua/luatest runs in replicated code, also work as a client's modules.
+func TestRealLibrariesAsModules(t *testing.T) {
+	for name, usage := range map[string]string{
+		"ansicolors": `lib("%{red}stop")`,
+		"basexx":     `lib.to_base64("hello")`,
+		"binaryheap": `lib.minUnique():insert(1, "a")`,
+		"fifo":       `lib("a", "b"):pop()`,
+		"inspect":    `lib({1, a = {b = true}})`,
 	} {
+		source, err := os.ReadFile("/usr/share/lua/5.1/" + name + ".lua")
+		if err != nil {
+			t.Skipf("skipped: %v (Debian: apt-get install lua-%s)", err, name)
+		}
 		t.Chdir(t.TempDir())
-		module := `return {cents = function(amount) if ` + c.test + ` then print(amount) end return amount * 100 end}`
-		if err := os.WriteFile("money.lua", []byte(module), 0o600); err != nil {
+		if err := os.WriteFile(name+".lua", source, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		f := shelltest.New()
-		s, out := newTestSession(t, f)
-		if err := s.Refresh(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-		before := len(f.Asked())
-		if err := s.Input(t.Context(), "stdin", 1, "done = 0 "+c.setup+"\n"+sum); err != nil {
-			t.Fatal(err)
-		}
-		if asked := len(f.Asked()) > before; asked != c.asks {
-			t.Errorf("%+v: asked the cluster: %v", c, asked)
-		}
-		if got := out.Take(); !c.asks && got != "500\n" {
-			t.Errorf("%+v: got the total %q, want 500", c, got)
+		s, _ := newTestSession(t, shelltest.New())
+		if err := s.Input(t.Context(), "stdin", 1, `local lib = require "`+name+`" `+usage); err != nil {
+			t.Errorf("%s: %v", name, err)
 		}
 	}
 }

@@ -87,11 +87,10 @@ type Session struct {
 	required   map[string]moduleFile   // by module name
 	moduleDirs []string                // see SearchLast
 	declared   map[string]bool         // names of all globals ever assigned; reading them is not an error
-	absent     absentNames
-	random     *lualib.Rand        // the generator of math.random; see luaRandom
-	results    []lua.LValue        // the most recent results, for .all; kept only if Config.Pretty is set
-	last       lua.LValue          // the most recent non-nil result, for the REPL variable _
-	paging     map[lua.LValue]bool // the functions that can read a state table in pages; see openPaging
+	random     *lualib.Rand            // the generator of math.random; see luaRandom
+	results    []lua.LValue            // the most recent results, for .all; kept only if Config.Pretty is set
+	last       lua.LValue              // the most recent non-nil result, for the REPL variable _
+	paging     map[lua.LValue]bool     // the functions that can read a state table in pages; see openPaging
 }
 
 // New starts a session. The caller must Close it.
