@@ -55,3 +55,25 @@ func TestManyQueues(t *testing.T) {
 		t.Errorf("the rest: got %+v, want %+v", got, want)
 	}
 }
+
+// A job's age begins whenever it becomes ready, and a retry at the front doesn't hide an older job.
+func TestAgeOfARetry(t *testing.T) {
+	for _, returns := range []string{"queue:fail(receipt)", "queue:fail(receipt, 20)", "queue:release(receipt)", ""} {
+		r := newQueueRig(t, MachineVersion, "queue", 0)
+		r.mustExec(`queue:configure({backoff = 0}) queue:put("mail")`)
+		r.clock += 600_000
+		r.mustExec(`local receipt = queue:reserve(20).receipt ` + returns)
+		r.runFor(25_000)
+		if got := r.queueCounts()["queue"]; got.Ready != 1 || got.OldestSeconds > 25 {
+			t.Errorf("after %q: got %+v, want one job that has been ready for at most 25 s", returns, got)
+		}
+	}
+
+	r := newQueueRig(t, MachineVersion, "queue", 0)
+	r.mustExec(`queue:configure({backoff = 0}) queue:put("fails") queue:put("waits")`)
+	r.clock += 600_000
+	r.mustExec(`queue:fail(queue:reserve().receipt)`)
+	if got := r.queueCounts()["queue"].OldestSeconds; got != 600 {
+		t.Errorf("after a retry: got an age of %d s, want 600", got)
+	}
+}
