@@ -19,11 +19,13 @@ def _send_renewal(call: _Call, send: typing.Callable[[_Call], object]) -> _Call:
     nodes, ended = call.nodes, _Bell()
     interval = min(nodes._first_try(call.timeout), call.timeout / 3)
     copies: list[_Call] = []
+    finished: list[_Call] = []
 
     def run(copy: _Call) -> None:
         try:
             send(copy)
         finally:
+            finished.append(copy)
             ended.ring()
 
     try:
@@ -35,8 +37,10 @@ def _send_renewal(call: _Call, send: typing.Callable[[_Call], object]) -> _Call:
             except RuntimeError:  # there can be no threads
                 run(copies[-1])
             is_last = len(copies) == _RENEWALS
-            rang = ended.wait(call.deadline if is_last else min(_now() + interval, call.deadline))
-            if rang or is_last or _now() >= call.deadline:
+            by = call.deadline if is_last else min(_now() + interval, call.deadline)
+            while not finished and _now() < by:
+                ended.wait_monotonic(by)
+            if finished or is_last or _now() >= call.deadline:
                 return next((copy for copy in copies if copy.answer is not None), copies[0])
             nodes._leave(at)
     finally:

@@ -1,6 +1,7 @@
 """Checks what a jump of each clock does to a lock whose next renewal is far off, and prints "ok"."""
 
 import contextlib
+import sys
 import threading
 import time
 
@@ -36,5 +37,14 @@ with LocalNode("lock") as cluster:
             lost.wait()
     except SyncshError as e:
         assert e.code == "lock_lost"
-assert lost.is_set()
+    assert lost.is_set()
+
+    # After the wall clock is set back, a lock's timeout is late by as much in many builds of Python.
+    runtime = sys.modules[next(base.__module__ for base in type(held).__mro__ if base.__name__ == "_Lease")]
+    runtime._Bell.wait = lambda bell, by=0, wait=runtime._Bell.wait: wait(bell, by + HOUR)
+    with lock.hold("door", ttl=8) as held:
+        before = expires()
+        while expires() == before and not held.lost:
+            time.sleep(0.05)
+        assert not held.lost
 print("ok")
