@@ -31,16 +31,16 @@ jobs:
       options: --init --shm-size 1g
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # the suite "upgrade" builds the released commits
           persist-credentials: false
       - name: Trust the checkout, which another user owns
         run: git config --global --add safe.directory '*'
-      - uses: actions/setup-node@v4
+      - uses: actions/setup-node@v7
         with:
           node-version: 26
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           init-shell: none
       - run: bash .ci/run '${{ matrix.steps }}'
