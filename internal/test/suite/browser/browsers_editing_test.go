@@ -9,6 +9,7 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"sync"
@@ -47,6 +48,7 @@ func TestGatewayWithConsoleEditing(t *testing.T) {
 			s.showDeclarations()
 			s.retryJob()
 			s.nameNewScript()
+			s.typeDuringDeploys()
 			s.keepDraftForItsLogin()
 		})
 	}
@@ -245,6 +247,53 @@ func (s *editingSession) nameNewScript() {
 	s.click("#confirm", "")
 	s.awaitText("#rows", "shelves")
 	s.visit("source/books", "#script", "library.lua")
+}
+
+// typeDuringDeploys types a sentence with a login that may only call, while the method gets another comment and another
+// parameter, and while syncsh web restarts. Only the press of Call may call the method.
+func (s *editingSession) typeDuringDeploys() {
+	script := filepath.Join(s.t.TempDir(), "notes.lua")
+	deploy := func(comment, params string) {
+		source := fmt.Sprintf(`local Notes = object "notes"
+function Notes:init() self.said = {} end
+--- %s
+function Notes.replicated:announce(%s) table.insert(self.said, {text}) end`, comment, params)
+		if err := os.WriteFile(script, []byte(source), 0o644); err != nil {
+			s.t.Fatal(err)
+		}
+		s.syncsh("deploy", script)
+	}
+	const field = `document.querySelector("#form [name=text]")`
+	deploy("First.", "text")
+	login := s.syncsh("user", "add", "carl", "call:notes")
+	s.restartWeb(login)
+	s.visit("methods/notes?method=announce", "#form", "First.")
+	s.do(field + `.focus()`)
+	s.typeKeys("we meet")
+
+	deploy("Second.", "text")
+	s.awaitText("#form", "Second.")
+	s.typeKeys(" at noon")
+	s.await(field+`.value`, "we meet at noon")
+
+	deploy("Second.", "room, text")
+	s.awaitText("#form", "room")
+	s.typeKeys(" in town")
+	s.await(field+`.value`, "we meet at noon in town")
+
+	deploy("Second.", "room, words, text")
+	s.awaitText("#form", "words")
+	s.do(`document.querySelector("#form [name=words]").focus()`)
+	deploy("Second.", "text")
+	s.await(`document.querySelector("#form [name=words]")`, nil)
+	s.typeKeys("   ")
+
+	s.restartWeb(login)
+	s.visit("methods/notes?method=announce", "#form", "Second.")
+	s.click("#form button", "Call")
+	s.awaitText("#result", "Applied")
+	s.syncsh("exec", `assert(table.equal(notes.said, {{"we meet at noon in town"}}))`)
+	s.restartWeb(s.cluster.Connect())
 }
 
 // keepDraftForItsLogin restarts syncsh web on the same address: as before, with another login, and for another cluster.

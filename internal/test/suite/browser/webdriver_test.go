@@ -31,6 +31,8 @@ type browserTab struct {
 	evalLeaving func(expression string) (any, error)
 	// pressEscape presses the real key, which a script can't.
 	pressEscape func()
+	// typeKeys presses the real key of each letter and space.
+	typeKeys func(text string)
 }
 
 // await waits until a JavaScript expression has a value. It retries after an error, because the page may
@@ -78,7 +80,14 @@ func startChromium(t *testing.T, _ string) func() browserTab {
 				tab.Must("Input.dispatchKeyEvent", map[string]any{"type": kind, "key": "Escape", "code": "Escape", "windowsVirtualKeyCode": 27}, nil)
 			}
 		}
-		return browserTab{t, navigate, tab.Eval, tab.Eval, pressEscape}
+		typeKeys := func(text string) {
+			for _, key := range strings.Split(text, "") {
+				for _, kind := range []string{"keyDown", "keyUp"} {
+					tab.Must("Input.dispatchKeyEvent", map[string]any{"type": kind, "key": key, "text": key, "windowsVirtualKeyCode": strings.ToUpper(key)[0]}, nil)
+				}
+			}
+		}
+		return browserTab{t, navigate, tab.Eval, tab.Eval, pressEscape, typeKeys}
 	}
 }
 
@@ -198,6 +207,7 @@ func (s webDriverSession) openTab(kind string) browserTab {
 			return s.send(map[string]any{"op": "leave", "tab": tab, "expression": expression})
 		},
 		pressEscape: func() { s.must(map[string]any{"op": "escape", "tab": tab}) },
+		typeKeys:    func(text string) { s.must(map[string]any{"op": "type", "tab": tab, "text": text}) },
 	}
 }
 

@@ -1,4 +1,5 @@
-// Scripts that were edited but not deployed. The browser stores them, so they outlast the tab and syncsh web.
+// Scripts that were edited but not deployed, and arguments that were typed but not sent. The browser stores them, so they
+// outlast syncsh web. Scripts also outlast the tab. Arguments don't, since they may be secrets.
 //
 // One address may serve other clusters and logins later, so each of those has drafts of its own.
 
@@ -52,6 +53,30 @@ export function dropDraft(name) {
   try {
     localStorage.removeItem(keyOf(name));
   } catch { // as in draftOf
+  }
+}
+
+/**
+ * @param {string} call the object and its method
+ * @returns {Map<string, string>} the texts of the method's form, by field
+ */
+export function argumentsDraft(call) {
+  try {
+    return new Map(JSON.parse(sessionStorage.getItem(keyOf(call))));
+  } catch { // as in draftOf
+    return new Map();
+  }
+}
+
+/**
+ * @param {string} call
+ * @param {Map<string, string>} texts
+ */
+export function keepArguments(call, texts) {
+  try {
+    sessionStorage.removeItem(keyOf(call)); // if the new texts don't fit, the old ones must not return
+    if (texts.size) sessionStorage.setItem(keyOf(call), JSON.stringify([...texts]));
+  } catch { // storage is blocked or full, so they last as long as the form
   }
 }
 

@@ -16,7 +16,7 @@ export const pollObjects = poller(() => ["objects", {text: $("search").value, sk
   const paged = matches > perPage;
   objectsSkipped = skip;
   objectsPerPage = perPage;
-  patch($("objects"), objects, o => make("button", {title: o.name, onclick: () => openObject(o)}, o.name, o.prototype ? make("small", {}, o.prototype) : ""));
+  patch($("objects"), objects, o => make("button", {title: o.name, "data-navigates": "", onclick: () => openObject(o)}, o.name, o.prototype ? make("small", {}, o.prototype) : ""));
   setText("matches", paged ? `${number(skip + 1)}–${number(skip + objects.length)} of ${number(matches)}` : count(matches, "object"));
   $("objects-previous").hidden = !paged;
   $("objects-next").hidden = !paged;

@@ -14,6 +14,7 @@ import {$, act, input, make, over, world} from "./shared.js";
 //   show      draws the response. It may return the ms until the next poll, or false for none
 //   enter     is called first, for any place of the view, with the place before it
 //   outdate   is called after the user has changed the state
+//   lose      is called if the object, or a table on the path, does not exist
 //   ofObject  it is a part of an object
 //   outlastsProblems  returns true if it stays visible when its request fails
 export const views = new Map();
@@ -107,7 +108,7 @@ function showHeader() {
   $("parts").hidden = !object;
   const labels = object ? [object, ...path] : [view === "source" ? "New script" : "No object"];
   patch($("path"), labels.map((label, i) => ({label, to: tableAt({object, path: path.slice(0, i)})})), ({label, to}) =>
-    make("button", {disabled: !object, onclick: () => go(to)}, label.length > 200 ? label.slice(0, 200) + "..." : label));
+    make("button", {disabled: !object, "data-navigates": "", onclick: () => go(to)}, label.length > 200 ? label.slice(0, 200) + "..." : label));
   input.placeholder = "?" + lastData.object;
 }
 
@@ -155,6 +156,7 @@ export const pollView = poller(() => views.get(place.view).request?.(), a => {
   setText("lag", a.lag ? `Not live: ${a.lag}.` : "");
   setText("problem", a.problem || "");
   $(view.section).hidden = Boolean(a.problem) && !view.outlastsProblems?.();
+  if (a.missing) view.lose?.();
   if (a.problem) return;
   if (scrollTo) $(view.section).querySelector(".scroll")?.scrollTo(scrollTo); // a hidden one can't be scrolled
   scrollTo = null;

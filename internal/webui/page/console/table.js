@@ -23,7 +23,7 @@ export function showTable(id, headings, rows) {
 
 function buildHeading(heading) {
   if (typeof heading === "string") return make("th", {scope: "col"}, heading);
-  return make("th", {scope: "col", "aria-sort": heading.sorted}, make("button", {onclick: () => go(heading.opens)}, heading.text));
+  return make("th", {scope: "col", "aria-sort": heading.sorted}, make("button", {"data-navigates": "", onclick: () => go(heading.opens)}, heading.text));
 }
 
 function buildCell(cell, old) {
@@ -31,7 +31,7 @@ function buildCell(cell, old) {
   if (cell.actions) {
     return make("td", {class: "actions"}, ...cell.actions.map(a => make("button", {class: "plain", tabindex: -1, onclick: () => a.run(a)}, a.label)));
   }
-  const content = cell.opens ? make("button", {tabindex: -1, onclick: () => go(cell.opens)}, cell.text) : cell.text;
+  const content = cell.opens ? make("button", {tabindex: -1, "data-navigates": "", onclick: () => go(cell.opens)}, cell.text) : cell.text;
   const td = make("td", {class: cell.style, colspan: cell.span, "data-label": cell.label}, content);
   td.shows = cell.id;
   if (cell.id && old?.shows === cell.id && old.textContent !== cell.text) td.classList.add("changed");
@@ -42,6 +42,7 @@ function buildCell(cell, old) {
 function moveInTable(event) {
   const step = {ArrowUp: [-1, 0], ArrowDown: [1, 0], ArrowLeft: [0, -1], ArrowRight: [0, 1]}[event.key];
   if (!step || event.altKey || event.metaKey) return; // those go back and forward
+  if (event.target.matches("td")) return event.target.querySelector("button")?.focus(); // a redraw has left the focus there
   const rows = [...event.currentTarget.rows].map(row => [...row.querySelectorAll("button")]).filter(buttons => buttons.length);
   const y = rows.findIndex(buttons => buttons.includes(event.target));
   const row = y >= 0 && rows[y + step[0]];

@@ -47,6 +47,9 @@ const commands = {
   async escape() {
     await driver.actions().sendKeys(Key.ESCAPE).perform();
   },
+  async type({ text }) {
+    await driver.actions().sendKeys(text).perform();
+  },
   async evaluate({ expression }) {
     return driver.executeScript(`return (${expression})`);
   },
