@@ -41,6 +41,8 @@ type Search struct {
 	bytes  int          // of the matches
 	worst  *Match       // the last match, once limit is reached
 	groups groups
+	// hasUnread is set if an entry could not be searched. That entry may have any field.
+	hasUnread bool
 }
 
 // A Match is an entry that a Search has found.
@@ -195,6 +197,7 @@ func sortable(v lua.LValue) lua.LValue {
 func (s *Search) fail(key []byte, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.hasUnread = true
 	s.count(key, false, err)
 }
 
@@ -265,7 +268,7 @@ func (s *Search) Result() SearchResult {
 	s.trim()
 	result := s.result
 	result.Matches = slices.Clone(result.Matches)
-	if s.IsSatisfied() { // a later entry may have any field
+	if s.IsSatisfied() || s.hasUnread { // an entry that was not read may have any field
 		return result
 	}
 	for _, e := range s.expressions() {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/test/cluster"
 	"github.com/syncsh/syncsh/scripts"
 )
@@ -145,4 +146,79 @@ func TestConsoleHandlesAFailingQueue(t *testing.T) {
 			b.checkNoConsoleErrors()
 		})
 	}
+}
+
+// Jobs that wait for a retry are counted and listed by themselves, with or without a key, whatever else the queue holds.
+func TestConsoleFindsRetries(t *testing.T) {
+	requireBrowser(t)
+	t.Parallel()
+	admin, login := startShop(t)
+	cluster.DeployBuiltins(t, admin, "queue")
+	must(admin.ExecLua(t.Context(), `
+		for i = 1, 70 do queue:add("held") queue:reserve(3600) queue:add("later", {delay = 600}) end
+		for i = 1, 60 do
+			queue:add("mail " .. i, {key = i % 2 == 0 and "key" .. i or nil})
+			local receipt = queue:reserve().receipt
+			queue:explain(receipt, "bounce " .. i)
+			queue:fail(receipt, 3600 + i)
+		end`))
+	b := browseConsole(t, newConsole(t, admin), 1280, 720, false)
+	b.awaitText("queue-actions", "Retry now")
+	b.clickButton("states", "retrying 60")
+	const errors = `[...$("job-rows").querySelectorAll("[data-label=error]")].map(td => td.textContent.slice(7)).join()`
+	b.awaitTrue(errors + ` === Array.from({length: 50}, (_, i) => i + 1).join()`)
+	b.checkFitsWindow("retrying")
+	b.clickButton("jobs", "Next")
+	b.awaitTrue(errors + ` === "51,52,53,54,55,56,57,58,59,60"`)
+	for _, left := range []string{"59", "58"} { // a job of each kind
+		b.clickButton("job-rows", "Cancel job")
+		b.confirm("Cancel job", "Applied")
+		b.awaitText("states", "retrying "+left)
+	}
+	b.clickButton("queue-actions", "Retry now")
+	b.confirm("Retry now", "Ended the backoff of 58 jobs.")
+	b.awaitText("states", "ready 58reserved 70delayed 70retrying 0")
+	b.checkNoConsoleErrors()
+
+	c := openConsole(t, login("read:queue.qsize,queue.delayed,queue.list"))
+	if list, problem := requestView[jobList](t, c, consoleRequest{Op: "jobs", Name: "queue", State: stateReady}); len(list.Jobs) != rowsPerPage {
+		t.Errorf("a user who may only run queries: got %d jobs and the problem %q", len(list.Jobs), problem)
+	}
+}
+
+// An operator retries one failed timer and discards another, each in its row. A reader is offered neither.
+func TestConsoleResolvesFailedTimers(t *testing.T) {
+	requireBrowser(t)
+	t.Parallel()
+	admin, login := startShop(t)
+	for id := 1; id <= 3; id++ {
+		must(admin.Call(t.Context(), "shop", "later", 0, "ship", id))
+	}
+	b := browseConsole(t, newConsole(t, admin), 1280, 720, false)
+	b.visit("timers")
+	b.awaitText("failed", "shop:ship(3)")
+	b.checkFitsWindow("failed-timers")
+	must(admin.Call(t.Context(), "shop", "fill", 3))
+	must(admin.ExecLua(t.Context(), `for _, order in ipairs(shop.orders) do order.state = "open" end`))
+	for _, step := range [][2]string{{"Retry", "shop:ship(1)"}, {"Discard", "shop:ship(2)"}} {
+		b.clickButton("failed", step[0])
+		b.awaitText("change-shown", step[1])
+		b.confirm(step[0], "Applied")
+		b.awaitTrue(fmt.Sprintf(`!$("failed").textContent.includes(%q)`, step[1]))
+	}
+	b.awaitText("pending-note", "None.")
+	checkLua(t, admin, `shop.orders[1].state == "shipped" and shop.orders[2].state == "open"`)
+
+	reader := browseConsole(t, newConsole(t, login("read")), 1280, 720, false)
+	reader.visit("timers")
+	reader.awaitText("failed", "shop:ship(3)")
+	if got := reader.buttons("failed"); got != "" {
+		t.Errorf("a reader is offered %v", got)
+	}
+
+	b.mustCall("Page.bringToFront", nil, nil)
+	b.clickButton("failed", "Discard")
+	must(admin.DiscardTimers(t.Context(), client.AllTimers))
+	b.confirm("Discard", "nothing was changed")
+	b.checkNoConsoleErrors()
 }

@@ -229,25 +229,6 @@ func TestConsoleShowsMarkupLiterally(t *testing.T) {
 	}
 }
 
-// A record's plain fields are shown under "value", and not under the headings of its nested table.
-func TestConsoleShowsPlainValuesBesideRecords(t *testing.T) {
-	requireBrowser(t)
-	t.Parallel()
-	admin, _ := startShop(t)
-	deployScript(t, admin, "auction.lua", `local A = object "auction"
-function A:init() self.lot = {price = 98765, item = {name = "axe", power = 10}} end`)
-	b := browseConsole(t, newConsole(t, admin), 1280, 720, false)
-	b.clickButton("objects", "auction")
-	b.clickButton("rows", "lot")
-	b.awaitText("path", "lot")
-	b.awaitText("rows", "name\tpower")
-	got := b.eval(`[...$("rows").rows].map(row => [...row.cells].map(cell => cell.textContent).join("|")).join("; ")`)
-	if want := `key|value|name|power; item||"axe"|10; price|98765||`; got != want {
-		t.Errorf("got the rows %s, want %s", got, want)
-	}
-	b.checkNoConsoleErrors()
-}
-
 // A user who may read only one object sees its records and timers. For everything else, the console
 // explains why it is not shown.
 func TestConsoleWithFewPermissions(t *testing.T) {

@@ -83,6 +83,7 @@ type cell struct {
 	Kind    valueKind `json:"kind"`
 	Size    int       `json:"size"` // entries of a table
 	Clipped bool      `json:"clipped,omitempty"`
+	Time    float64   `json:"time,omitempty"` // in Unix milliseconds, if the number is known to be a time
 }
 
 type valueKind string
@@ -120,7 +121,7 @@ func numberOf(encoded []byte) float64 {
 func gridOf(entries []entry, asRecords bool, sort string) grid {
 	g := grid{Columns: []column{}, Rows: make([]row, len(entries))}
 	fields := make([]map[string][]byte, len(entries))
-	if asRecords {
+	if asRecords && isCollection(entries) {
 		for i, e := range entries {
 			fields[i] = e.fieldValues()
 		}
@@ -153,6 +154,25 @@ func gridOf(entries []entry, asRecords bool, sort string) grid {
 		g.Rows[i] = r
 	}
 	return g
+}
+
+// isCollection tells a collection of records from one record, whose nested tables stand beside plain values and lists.
+func isCollection(entries []entry) bool {
+	var records, others int
+	for _, e := range entries {
+		r := codec.NewReader(e.Value)
+		switch {
+		case kindOf(e.Key) != kindString: // it is no record's field
+			return true
+		case e.Value == nil: // too large to tell
+			records++
+		case r.Peek() == codec.KindMap:
+			records++
+		case r.Peek() != codec.KindArray || r.Len() > 0: // an empty table may be a record
+			others++
+		}
+	}
+	return records > 2*others
 }
 
 // fieldsOf returns the values of a map by their encoded keys, or nil for any other value.

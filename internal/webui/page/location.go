@@ -1,12 +1,15 @@
 package page
 
 import (
+	"context"
 	"fmt"
 	"math"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/catalog"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/lualib"
@@ -28,6 +31,28 @@ func (l location) keys() (path command.Path, err error) {
 		path = append(path, key)
 	}
 	return path, nil
+}
+
+// explainPath replaces the error of reading a location if its path leads through a value that is not a table.
+func (c *Console) explainPath(ctx context.Context, l location, err error) error {
+	if client.CodeOf(err) != client.CodeBadArgument {
+		return err
+	}
+	path, _ := l.keys() // they were valid, or no node would have responded
+	for n := 1; n < len(path); n++ {
+		head, readErr := c.tableReader(l.Object, path[:n]).query(ctx, command.PageQuery{})
+		name, _ := luaPath(l.Object, path[:n])
+		switch {
+		case readErr != nil:
+			return err
+		case head.Scalar == nil:
+		case isNil(head.Scalar):
+			return catalog.NotFound("%s does not exist", name)
+		default:
+			return catalog.NotFound("%s is not a table", name)
+		}
+	}
+	return err
 }
 
 // keyText writes any key so that parseKey restores it. That is Lua notation, but a string loses its

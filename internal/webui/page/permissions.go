@@ -2,7 +2,6 @@ package page
 
 import (
 	"context"
-	"math"
 	"sync"
 
 	"github.com/syncsh/syncsh/client"
@@ -80,17 +79,21 @@ func (c *Console) mayUse(ctx context.Context, o command.Object, m command.Method
 	if m.Kind == command.Replicated {
 		return c.permissions.remember("call "+key, func() (bool, error) { return c.mayCall(ctx, o.Name, m.Name) })
 	}
-	if c.mayReadAll() {
-		return true, nil
-	}
-	whole, err := c.permissions.remember("read "+o.Name+" of "+o.Prototype, func() (bool, error) {
-		return c.probe(ctx, wire.OpQuery, command.AppendPageQuery(nil, command.PageQuery{Object: o.Name}))
-	})
-	if whole || err != nil {
+	if whole, err := c.mayRead(ctx, o); whole || err != nil {
 		return whole, err
 	}
 	return c.permissions.remember("query "+key, func() (bool, error) {
 		return c.probe(ctx, wire.OpQuery, command.AppendQuery(nil, o.Name, m.Name, invalidArgs))
+	})
+}
+
+// mayRead reports whether the login may read an object's state.
+func (c *Console) mayRead(ctx context.Context, o command.Object) (bool, error) {
+	if c.mayReadAll() {
+		return true, nil
+	}
+	return c.permissions.remember("read "+o.Name+" of "+o.Prototype, func() (bool, error) {
+		return c.probe(ctx, wire.OpQuery, command.AppendPageQuery(nil, command.PageQuery{Object: o.Name}))
 	})
 }
 
@@ -100,10 +103,8 @@ var invalidArgs = codec.AppendBool(nil, false)
 // mayCall asks the node. A probe can't tell, because a permission by prototype is checked only when the call runs.
 func (c *Console) mayCall(ctx context.Context, object, method string) (bool, error) {
 	res, err := c.client.Exec(ctx, wire.OpQuery, wire.Stale, command.AppendCallable(nil, object, method))
-	if denied(err) || client.CodeOf(err) == client.CodeBadArgument {
-		// Release 0.17 has neither that query nor such permissions. Its leader rejects a call that is sent as a
-		// deploy, before the log and the call statistics. With a session in the header, the client doesn't open one.
-		return c.probe(ctx, wire.OpDeploy, command.AppendCall(nil, math.MaxInt64, 1, object, method, invalidArgs))
+	if denied(err) {
+		return false, nil
 	}
 	values := codec.NewReader(res.Values)
 	return err == nil && values.Len() == 1 && values.Bool(), err

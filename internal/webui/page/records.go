@@ -74,6 +74,11 @@ func (c *Console) records(ctx context.Context, q recordsQuery) (recordsPage, err
 	if err != nil {
 		return recordsPage{}, err
 	}
+	hidden, err := c.presentBuiltIn(ctx, q.Object, path, &out.grid)
+	if err != nil {
+		return recordsPage{}, err
+	}
+	out.Size -= hidden
 	if len(path) != 2 {
 		return out, c.addExpiries(ctx, q.Object, path, out.Rows)
 	}

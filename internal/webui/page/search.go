@@ -42,8 +42,10 @@ type matches struct {
 	Size     int    `json:"size"`  // entries in the whole table
 	Searched int    `json:"searched"`
 	Matched  int    `json:"matched"`
-	Kept     int    `json:"kept"` // matches on all pages
-	Skip     int    `json:"skip"` // matches on earlier pages
+	Failed   int    `json:"failed"` // entries that could not be searched
+	Began    int64  `json:"began"`  // in Unix milliseconds
+	Kept     int    `json:"kept"`   // matches on all pages
+	Skip     int    `json:"skip"`   // matches on earlier pages
 	PerPage  int    `json:"perPage"`
 	Running  bool   `json:"running"`
 	// Warnings says why there may be more matches, unless the user has stopped the search.
@@ -58,6 +60,7 @@ type search struct {
 	path  command.Path
 	index uint64
 	size  int
+	began time.Time
 	done  chan struct{}
 	// These fields are set before done is closed.
 	err     error
@@ -116,11 +119,14 @@ func (c *Console) search(ctx context.Context, p *tab, q searchQuery, isLive bool
 	}
 	out := p.search.page(q.Page)
 	out.Running = out.Running || (isLive && p.search.needsRepeat()) // it was interrupted just now
+	if _, err := c.presentBuiltIn(ctx, q.Object, p.search.path, &out.grid); err != nil {
+		return matches{}, err
+	}
 	return out, c.addExpiries(ctx, q.Object, p.search.path, out.Rows)
 }
 
 func (c *Console) startSearch(ctx context.Context, q searchQuery) (s *search, err error) {
-	s = &search{run: q.Run, sort: q.Sort, done: make(chan struct{})}
+	s = &search{run: q.Run, sort: q.Sort, began: time.Now(), done: make(chan struct{})}
 	if s.path, err = q.keys(); err != nil {
 		return nil, err
 	}
@@ -166,7 +172,7 @@ func (c *Console) staleSource(ctx context.Context) scan.Source {
 
 // page returns the nth page of the matches, or else the last.
 func (s *search) page(n int) matches {
-	out := matches{Index: s.index, Size: s.size, PerPage: rowsPerPage}
+	out := matches{Index: s.index, Size: s.size, Began: s.began.UnixMilli(), PerPage: rowsPerPage}
 	var failure []string
 	select {
 	case <-s.done:
@@ -182,6 +188,7 @@ func (s *search) page(n int) matches {
 	}
 	out.Searched = result.Searched
 	out.Matched = result.Matched
+	out.Failed = result.Failed
 	out.Kept = len(result.Matches)
 	out.Warnings = harmless(slices.Concat(failure, result.Warnings()))
 	out.Skip = min(max(n, 0), max(out.Kept-1, 0)/rowsPerPage) * rowsPerPage

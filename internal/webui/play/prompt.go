@@ -235,7 +235,7 @@ func (p *Prompt) one(ctx context.Context, text string) {
 	case text == ".stop":
 		_, err = p.session.StopTimers(ctx)
 	case len(text) > 1 && text[0] == '.' && text[1] >= 'a' && text[1] <= 'z':
-		err = &clierr.UsageError{Text: "the only dot-command on this page is '.stop'; for help on an object, type '?counter'"}
+		err = &clierr.UsageError{Text: "the only dot-command on this page is '.stop'; " + helpAdvice(p.session.Description())}
 	default:
 		err = p.session.Input(ctx, "input", 1, text)
 	}
@@ -279,4 +279,12 @@ func NewScriptName(source string) string { return cmp.Or(FirstObject(source), "n
 func FirstObject(source string) string {
 	words, _ := lint.WordsOf(source) // the deploy reports a syntax error
 	return words.First
+}
+
+// helpAdvice says how to get help, with an object that exists as the example.
+func helpAdvice(d *command.Description) string {
+	if d == nil || len(d.Objects) == 0 {
+		return "for help, type '?'"
+	}
+	return fmt.Sprintf("for help, type '?', or '?%s' for an object", d.Objects[0].Name)
 }

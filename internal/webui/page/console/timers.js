@@ -1,8 +1,10 @@
 // The failed and pending timers of an object, or of all. Option: after for a later page.
 
+import {openChange, submit} from "./change.js";
 import {setText} from "./draw.js";
 import {localTime, number, relative} from "./format.js";
 import {place} from "./place.js";
+import {problemReport} from "./report.js";
 import {cluster} from "./status.js";
 import {showPager, showTable} from "./table.js";
 
@@ -10,8 +12,8 @@ export const timersView = {
   section: "timers",
   request: () => ["timers", {name: place.object, after: place.after}],
   show(list) {
-    showTable("failed", ["id", "failed", "call", "error"], list.failed.map(t =>
-      [String(t.id), relative(t.at), {text: t.call, style: "wrap"}, {text: t.error, style: "wrap error"}]));
+    showTable("failed", ["id", "failed", "call", "error", ""], list.failed.map(t =>
+      [String(t.id), relative(t.at), {text: t.call, style: "wrap"}, {text: t.error, style: "wrap error"}, {actions: timerActions(t)}]));
     setText("failed-note", list.failedProblem || failedNote(list));
     showTable("pending", ["id", "due", "local time", "call"], list.pending.map(t =>
       [String(t.id), relative(t.at), localTime(t.at), {text: t.call, style: "wrap"}]));
@@ -21,7 +23,26 @@ export const timersView = {
 };
 
 function failedNote({failed, failedUnlisted}) {
-  const unlisted = failedUnlisted ? `The cluster has ${number(failedUnlisted)} more that are not listed. ` : "";
-  if (!failed.length) return unlisted || "None.";
-  return unlisted + (cluster.mayDeploy ? "In a terminal, 'syncsh timers retry' or 'syncsh timers discard' resolves them." : "");
+  if (failedUnlisted) return `The cluster has ${number(failedUnlisted)} more that are not listed.`;
+  return failed.length ? "" : "None.";
+}
+
+/** @typedef {{id: number, call: string}} Timer */
+
+/** @param {Timer} timer */
+function timerActions(timer) {
+  if (!cluster.mayDeploy) return [];
+  return [
+    {label: "Retry", timer, discard: false, note: "If its call fails again, it returns to this list.", run: confirmResolve},
+    {label: "Discard", timer, discard: true, note: "Its call will never run.", run: confirmResolve},
+  ];
+}
+
+/** @param {{label: string, timer: Timer, discard: boolean, note: string}} action */
+function confirmResolve({label, timer, discard, note}) {
+  async function apply() {
+    const a = await submit("timer", {timer: {id: timer.id, discard}});
+    return a.problem ? problemReport(a) : {text: `Applied at index ${a.view.index}.`};
+  }
+  openChange({title: `${label} timer ${timer.id}?`, verb: label, note, shown: timer.call, apply});
 }
