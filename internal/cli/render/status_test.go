@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/wire"
 )
 
 // Two members with the same name, for example after a node lost its data, are
@@ -66,5 +67,14 @@ func TestStatusShowsColdData(t *testing.T) {
 	const want = "state 400.0 MiB of 800.0 MiB (50 %), spilled, 30.0 MiB pinned\nscratch files: a 350.0 MiB cold in 420.0 MiB\n"
 	if !strings.HasSuffix(b.String(), want) {
 		t.Errorf("the status is\n%s\nwant it to end with\n%s", b.String(), want)
+	}
+}
+
+func TestStatusShowsBackupsBeforeIndexes(t *testing.T) {
+	var b bytes.Buffer
+	state := &client.Usage{Indexes: []wire.IndexUsage{{Name: "by_day", Object: "shop", Table: "orders"}}}
+	WriteStatus(&b, &client.Status{Cluster: "c", State: state, Backup: &client.BackupStatus{Log: &client.BackupLogStatus{}}})
+	if _, after, _ := strings.Cut(b.String(), "backup log:"); !strings.Contains(after, "by_day") {
+		t.Errorf("the indexes don't follow the backups:\n%s", b.String())
 	}
 }
