@@ -23,6 +23,8 @@ func (s *Store) settleTable(t *Table) bool {
 		}
 		c = t.widen(t.mut())
 	}
+	s.beginWriteTo(t, noKey)
+	defer s.endWrite()
 	if c.set != nil {
 		root := *c.set
 		changed, settled := s.settleSet(&root)
@@ -72,12 +74,14 @@ func (s *Store) settleTree(n *node) *node {
 	sp := &s.spiller
 	n = s.own(n)
 	for i := range n.items {
+		s.writeAt(n.items[i].key())
 		s.freezeValue(&n.items[i])
 	}
 	n.announceRewrites(sp.turn, sp.left)
 	for j := range n.kids {
 		i := (j + sp.turn) % len(n.kids)
 		if !n.kids[i].settled && sp.left > 0 {
+			s.writeAt(n.items[min(i, len(n.items)-1)].key())
 			n.kids[i] = s.settleTree(n.kids[i])
 		}
 		if !n.kids[i].settled {
@@ -90,6 +94,7 @@ func (s *Store) settleTree(n *node) *node {
 
 // settleInts is like settleTree, for the tree of indexes.
 func (s *Store) settleInts(n *intNode) *intNode {
+	s.writeAt(indexKey(n.first))
 	if n.kids == nil {
 		return s.freezeInts(n)
 	}
@@ -113,6 +118,7 @@ func (s *Store) settleInts(n *intNode) *intNode {
 // be a copy, which the caller stores if it has changed.
 func (s *Store) settleSet(n *setNode) (changed, settled bool) {
 	sp := &s.spiller
+	s.writeAt(stringKey(n.first))
 	if n.holdsLeaves() {
 		changed = s.freezeSet(n)
 		return changed, changed
