@@ -109,3 +109,10 @@ func TestShrinkInSteps(t *testing.T) {
 		}
 	}
 }
+
+// virtiofs, which has the bind mounts of Docker Desktop, counts blocks of 4 KiB but prefers transfers of 1 MiB.
+func TestFreeSpaceIgnoresTheTransferSize(t *testing.T) {
+	if got := availableBytes(&syscall.Statfs_t{Bsize: 1 << 20, Frsize: 4096, Bavail: 102400}); got != 400<<20 {
+		t.Errorf("got %d bytes, want 400 MiB", got)
+	}
+}

@@ -14,7 +14,7 @@ func (d *Dir) PruningHelps(copyErr error, meta raft.SnapshotMeta, dump func(io.W
 	if !isAny(copyErr, diskFullErrors) && !errors.Is(copyErr, errCopyDeleted) {
 		return false
 	}
-	prunable := d.prunableBytes()
+	prunable := d.PrunableBytes()
 	free, err := d.fs.Free(d.path)
 	if prunable == 0 || err != nil {
 		return false
@@ -29,8 +29,9 @@ func (d *Dir) PruningHelps(copyErr error, meta raft.SnapshotMeta, dump func(io.W
 	return size > free || size <= prunable
 }
 
-// prunableBytes returns the most that shrinkHistory can remove.
-func (d *Dir) prunableBytes() int64 {
+// PrunableBytes returns the space that the history would give up to the log or a snapshot. It lists a directory, and may
+// be used concurrently with the log.
+func (d *Dir) PrunableBytes() int64 {
 	d.trimming.Lock()
 	defer d.trimming.Unlock()
 	p, names, err := d.openHistory()

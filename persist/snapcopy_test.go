@@ -122,7 +122,7 @@ func TestPruningHelpsOnlyIfItMakesRoom(t *testing.T) {
 	before := k.allFiles()
 	const free = 1 << 20
 	fs.SetSpace(free)
-	history := k.d.prunableBytes()
+	history := k.d.PrunableBytes()
 	for name, c := range map[string]struct {
 		err  error
 		size int64

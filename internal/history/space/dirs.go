@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"os"
 	"slices"
+
+	"github.com/syncsh/syncsh/persist"
 )
 
 // preferred is set by Prefer.
@@ -28,7 +30,7 @@ func Dirs() []string {
 		switch {
 		case !isWritable(dir):
 			return 2
-		case dir != chosen && InMemory(dir):
+		case dir != chosen && persist.InMemory(dir):
 			return 1
 		}
 		return 0

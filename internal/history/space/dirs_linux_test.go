@@ -4,15 +4,17 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"github.com/syncsh/syncsh/persist"
 )
 
 func TestDirs(t *testing.T) {
 	const memory = "/dev/shm"
-	if !InMemory(memory) || !isWritable(memory) {
+	if !persist.InMemory(memory) || !isWritable(memory) {
 		t.Skip("skipped: /dev/shm is not a writable tmpfs")
 	}
 	const disk = "/var/tmp"
-	if InMemory(disk) || !isWritable(disk) {
+	if persist.InMemory(disk) || !isWritable(disk) {
 		t.Skip("skipped: /var/tmp is not a writable disk")
 	}
 	missing := filepath.Join(t.TempDir(), "missing")

@@ -60,7 +60,7 @@ func (s *space) trouble() error {
 		return nil
 	}
 	err := s.file().Err()
-	if err == nil && InMemory(s.dir()) {
+	if err == nil && persist.InMemory(s.dir()) {
 		return fmt.Errorf("no disk for the scratch file, since %s is in memory", s.dir())
 	}
 	return err
