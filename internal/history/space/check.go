@@ -35,8 +35,12 @@ func Check() error {
 }
 
 // HasSpare reports whether the process may go on allocating. It collects the garbage before it says no.
-func HasSpare() bool {
-	needed := reserve()
+func HasSpare() bool { return canSpare(reserve()) }
+
+// hasLastSpare is like HasSpare, for a caller that can only exit. It needs less, so that whoever can return an error does so first.
+func hasLastSpare() bool { return canSpare(reserve() / 2) }
+
+func canSpare(needed int64) bool {
 	if memory.Free() >= needed || memory.Spare() >= needed {
 		return true
 	}
@@ -57,7 +61,7 @@ func (s *space) shortage() error {
 	return fmt.Errorf("%w, even with a scratch file; run the command with more, or outside a node's memory limit", ErrMemory)
 }
 
-// checkBytes is how much of a dump a Reader delivers between two checks at most.
+// checkBytes is how much of a dump or of the scratch file is read between two checks at most.
 const checkBytes = 1 << 20
 
 // Reader returns a reader of a dump that fails when the memory is nearly used up.

@@ -2,6 +2,7 @@ package space
 
 import (
 	"fmt"
+	"os"
 	"sync"
 	"sync/atomic"
 
@@ -29,18 +30,21 @@ type space struct {
 	file  func() *scratch.File
 	used  atomic.Bool // there has been a write
 
+	unchecked atomic.Int64 // the bytes that were read since the last check of the memory
+	hasSpare  func() bool  // the check
+
 	blobBytesMax int64
 	blobBytes    atomic.Int64 // of the blobs that are in memory
 }
 
 // newSpace returns a space for states of the given room. diskFree is persist.FS.Free.
 func newSpace(room int64, dir func() string, diskFree func(string) (int64, error)) *space {
-	s := &space{dir: sync.OnceValue(dir), blobBytesMax: max(room/8, roomMin)}
+	s := &space{dir: sync.OnceValue(dir), blobBytesMax: max(room/8, roomMin), hasSpare: hasLastSpare}
 	mayGrow := func(bytes int64) bool {
 		free, err := diskFree(s.dir())
 		return err != nil || free < 0 || free-bytes >= diskReserve // if that is unknown, the write will tell
 	}
-	s.file = sync.OnceValue(func() *scratch.File { return scratch.New(s.dir(), scratch.Options{MayGrow: mayGrow}) })
+	s.file = sync.OnceValue(func() *scratch.File { return scratch.New(s.dir(), scratch.Options{MayGrow: mayGrow, Lost: exit}) })
 	s.spill = state.NewSpill(s, int(min(room/16, cacheBytesMax)))
 	return s
 }
@@ -50,7 +54,23 @@ func (s *space) Write(b []byte) (at int64, ok bool) {
 	return s.file().Write(b)
 }
 
-func (s *space) Read(b []byte, at int64)  { s.file().Read(b, at) }
+// Read ends the process if the memory is about to run out. One call of a larger cluster may read more than fits here.
+func (s *space) Read(b []byte, at int64) {
+	if s.unchecked.Add(int64(len(b))) >= checkBytes {
+		s.unchecked.Store(0)
+		if !s.hasSpare() {
+			exit(s.shortage())
+		}
+	}
+	s.file().Read(b, at)
+}
+
+// exit ends the command without its cleanups, since a read may neither fail nor panic: see state.Scratch.
+func exit(err error) {
+	fmt.Fprintf(os.Stderr, "syncsh: %v\n", err)
+	os.Exit(1)
+}
+
 func (s *space) ReadAhead(from, to int64) { s.file().ReadAhead(from, to) }
 func (s *space) Free(at int64, n int)     { s.file().Free(at, n) }
 
