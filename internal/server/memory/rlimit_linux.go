@@ -3,6 +3,7 @@ package memory
 import (
 	"fmt"
 	"os"
+	"strconv"
 	"strings"
 
 	"golang.org/x/sys/unix"
@@ -42,10 +43,46 @@ func decommit() bool {
 	if limit, err := fromRlimits(); err != nil || unix.Getrlimit(unix.RLIMIT_DATA, &data) != nil || limit != data.Cur || limit > decommitMax {
 		return false
 	}
+	restoreStackLimit()
 	settings := os.Getenv("GODEBUG")
 	if path, err := os.Executable(); err == nil && !strings.Contains(settings, "harddecommit=") {
 		os.Setenv("GODEBUG", strings.TrimPrefix(settings+",harddecommit=1", ","))
+		execWithSmallStacks(path)
 		_ = unix.Exec(path, os.Args, os.Environ()) // returns only on failure
 	}
 	return strings.Contains(settings, "harddecommit=1")
+}
+
+// A binary that links the C library, as one from go install does, gives each thread a stack of ulimit -s, as that was at
+// startup. ulimit -d counts all of those stacks, although goroutines don't use them. At the usual 8 MiB each, they
+// would take the memory that the heap's limit relies on.
+const (
+	threadStackBytes = 1 << 20
+	// stackVariable passes the original limit to the re-executed program.
+	stackVariable = "_SYNCSH_STACK_LIMIT"
+)
+
+// execWithSmallStacks re-executes the program with a ulimit -s of threadStackBytes. It returns if the limit is no higher
+// than that, or on failure, as when the arguments need a larger stack.
+func execWithSmallStacks(path string) {
+	var stack unix.Rlimit
+	if unix.Getrlimit(unix.RLIMIT_STACK, &stack) != nil || stack.Cur <= threadStackBytes {
+		return
+	}
+	if unix.Setrlimit(unix.RLIMIT_STACK, &unix.Rlimit{Cur: threadStackBytes, Max: stack.Max}) != nil {
+		return
+	}
+	_ = unix.Exec(path, os.Args, append(os.Environ(), fmt.Sprint(stackVariable, "=", stack.Cur)))
+	_ = unix.Setrlimit(unix.RLIMIT_STACK, &stack) // a limit may always return to its earlier value
+}
+
+// restoreStackLimit undoes execWithSmallStacks for the programs that this one starts.
+func restoreStackLimit() {
+	original, err := strconv.ParseUint(os.Getenv(stackVariable), 10, 64)
+	os.Unsetenv(stackVariable)
+	var stack unix.Rlimit
+	if err == nil && unix.Getrlimit(unix.RLIMIT_STACK, &stack) == nil {
+		stack.Cur = original
+		_ = unix.Setrlimit(unix.RLIMIT_STACK, &stack) // the lower limit suffices for most programs
+	}
 }
