@@ -18,14 +18,15 @@ import (
 //
 // A spilled state takes several times as long to write, with the same limits. Calls would use them up early, and then
 // wait for all the rest. So the limits are handed out as the snapshot advances, and too high a rate slows calls evenly.
-// The log's part is in replica/budget.go.
+// The log's part is in replica/budget.go. A snapshot's version also drops what has been written (PublishForDump), so
+// only a far higher rate reaches the limit of old versions. A copy for backups can't do that, since it may need a second attempt.
 
 const (
 	// dumpShare is the part of a snapshot's progress that is its dump. The rest is syncing and verifying the file.
 	dumpShare = 0.8
 	// Old versions get versionsAtOnce of their free memory at the start, since the first writes copy the upper levels of
 	// each tree. They get versionsInAll by the end. The rest is for the entry that crosses the line.
-	versionsAtOnce = 0.4
+	versionsAtOnce = 0.6
 	versionsInAll  = 0.95
 	// snapshotPoll is how often a waiting applier checks the progress.
 	snapshotPoll = 2 * time.Millisecond
@@ -38,6 +39,7 @@ type dump struct {
 	size     int64 // of the state
 	expected int64 // the dump's length, estimated from the last one
 	paced    bool  // the state has cold data
+	final    bool  // the version is released when Dump returns
 	began    time.Time
 
 	written  atomic.Int64
@@ -122,6 +124,14 @@ func (d *dump) progress() float64 {
 	return dumpShare + (1-dumpShare)*belowOne(float64(finishing)/(float64(took)*finishPerDump))
 }
 
+// versionProgress is like progress, for the work that needs the version.
+func (d *dump) versionProgress() float64 {
+	if d.final {
+		return min(d.progress()/dumpShare, 1)
+	}
+	return d.progress()
+}
+
 // belowOne returns x up to a bend, and from there on approaches 1.
 func belowOne(x float64) float64 {
 	const bend = 0.7
@@ -135,6 +145,7 @@ func belowOne(x float64) float64 {
 func (e effects) WriteSnapshot(v *luafsm.Version, meta raft.SnapshotMeta) {
 	n := e.n
 	d := n.beginDump(v, meta.Index)
+	d.final = true
 	n.group.Go(func() {
 		meta, err := n.writeSnapshot(finalDump{d}, meta)
 		took := time.Since(d.began)
@@ -166,7 +177,7 @@ func (n *Node) paceVersions(a *replica.Applier) {
 	for d != nil && d.paced && n.pins.snapshotting() {
 		limit := n.holders.versions.Limit()
 		base := min(d.othersRetain, limit/2)
-		share := versionsAtOnce + (versionsInAll-versionsAtOnce)*d.progress()
+		share := versionsAtOnce + (versionsInAll-versionsAtOnce)*d.versionProgress()
 		if a.Retained() <= base+int64(float64(limit-base)*share) {
 			return
 		}
