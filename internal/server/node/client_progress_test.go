@@ -89,7 +89,7 @@ func TestChunksLeaveInOrder(t *testing.T) {
 	for offset := range uint64(parts) {
 		n.sendChunk(p, raft.Message{Kind: raft.MsgSnapshot, To: 2, Snapshot: &raft.SnapshotChunk{Meta: meta, Offset: offset, Length: 1}})
 	}
-	n.group.Wait()
+	<-n.group.Empty()
 	r := wire.NewReader(bytes.NewReader(p.bulk.out.buf), wire.FrameBytesMax)
 	for offset := range uint64(parts) {
 		frame, err := r.Next()

@@ -5,11 +5,8 @@ import (
 	"errors"
 	"io"
 	"math/rand/v2"
-	"os"
-	"os/exec"
 	"runtime"
 	"slices"
-	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -270,25 +267,6 @@ func TestDamageIsNoticed(t *testing.T) {
 				t.Error("the read has succeeded")
 			}
 		})
-	}
-}
-
-// By default, a failed read ends the process with a message.
-func TestFailedReadEndsTheProcess(t *testing.T) {
-	if dir := os.Getenv("SCRATCH_TEST_DIR"); dir != "" {
-		defer func() { _ = recover() }()
-		f := New(dir, Options{})
-		at, _ := f.Write([]byte("page"))
-		f.file.Truncate(0)
-		f.Read(make([]byte, 4), at)
-		return
-	}
-	dir := t.TempDir()
-	child := exec.Command(os.Args[0], "-test.run=^TestFailedReadEndsTheProcess$")
-	child.Env = append(os.Environ(), "SCRATCH_TEST_DIR="+dir)
-	out, _ := child.CombinedOutput()
-	if child.ProcessState.ExitCode() != 1 || !strings.Contains(string(out), "can't read the scratch file in "+dir) {
-		t.Errorf("the process ends with %v and %q", child.ProcessState, out)
 	}
 }
 

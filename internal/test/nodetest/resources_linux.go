@@ -70,9 +70,12 @@ func (p *Member) ResidentKiB(t testing.TB) int {
 }
 
 // LimitedBinary returns a script that runs syncsh with a memory limit.
-func LimitedBinary(t *testing.T, mebibytes int) string {
+func LimitedBinary(t *testing.T, mebibytes int) string { return LimitedProgram(t, Binary, mebibytes) }
+
+// LimitedProgram is like LimitedBinary, for any program.
+func LimitedProgram(t *testing.T, program string, mebibytes int) string {
 	file := filepath.Join(t.TempDir(), "limited")
-	script := fmt.Appendf(nil, "#!/bin/sh\nulimit -d %d\nunset GOGC GOMEMLIMIT\nexec %q \"$@\"\n", mebibytes<<10, Binary)
+	script := fmt.Appendf(nil, "#!/bin/sh\nulimit -d %d\nunset GOGC GOMEMLIMIT\nexec %q \"$@\"\n", mebibytes<<10, program)
 	if err := os.WriteFile(file, script, 0o755); err != nil {
 		t.Fatal(err)
 	}
