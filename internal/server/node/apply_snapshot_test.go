@@ -137,6 +137,53 @@ func TestSnapshotSlowsCallsEvenly(t *testing.T) {
 	}
 }
 
+// This is TestLargeSpilled in virtual time, with a sixteenth of its memory, records and rate. The updates beside a long
+// snapshot would copy more than old versions may retain. But the snapshot drops what it has written, so they don't queue.
+func TestScatteredUpdatesDoNotQueueBehindASnapshot(t *testing.T) {
+	effort.Long(t)
+	memnet.Test(t, func(t *testing.T) {
+		const rows, batch, period = 232_000, 2000, time.Second / 125
+		fs := &slowDumpFS{FS: persist.OSFS()}
+		n := startNode(t, Config{Name: "n1", Single: true, Data: t.TempDir(), Durability: "async", Memory: spillMemory, FS: fs})
+		cl := deployTexts(t, n, 8)
+		deployNamed(t, cl, "accounts.lua", `local A = object "accounts"
+function A:init() self.rows = {} end
+function A.replicated:add(from, n)
+  for i = from, from + n - 1 do self.rows["acct" .. i] = {id = i, owner = "user" .. i, cents = 5000, opened = now(), currency = "EUR"} end
+end
+function A.replicated:credit(i) local row = self.rows["acct" .. i] row.cents = row.cents + 1 end`)
+		for from := 0; from < rows; from += batch {
+			_, err := cl.Call(t.Context(), "accounts", "add", from, batch)
+			mustSucceed(t, err)
+		}
+		_, err := cl.Snapshot(t.Context())
+		mustSucceed(t, err)
+
+		fs.write.Store(int64(270 * time.Millisecond))
+		ended := make(chan error, 1)
+		go func() {
+			_, err := dial(t, n).Snapshot(t.Context())
+			ended <- err
+		}()
+		began, r := time.Now(), rand.New(rand.NewPCG(1, 2))
+		var longest time.Duration
+		var retained int64
+		for due := began; len(ended) == 0; due = due.Add(period) {
+			time.Sleep(time.Until(due))
+			_, err := cl.Call(t.Context(), "accounts", "credit", r.IntN(rows))
+			mustSucceed(t, err)
+			longest = max(longest, time.Since(due))
+			retained = max(retained, n.holders.versions.Load())
+		}
+		mustSucceed(t, <-ended)
+		took := time.Since(began)
+		t.Logf("in %v, the longest call took %v, and versions retained %d of %d bytes", took, longest, retained, n.holders.versions.Limit())
+		if took < 15*time.Second || longest > 100*time.Millisecond {
+			t.Error("want a snapshot of at least 15 s, and no call that waits for it")
+		}
+	})
+}
+
 // A snapshot retains nothing while its file is verified.
 func TestSnapshotReleasesItsVersionEarly(t *testing.T) {
 	memnet.Test(t, func(t *testing.T) {
