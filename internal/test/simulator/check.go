@@ -23,6 +23,7 @@ const (
 	ackSurvives      check = "acknowledged calls survive"
 	exactlyOnce      check = "exactly once"
 	indexesRight     check = "an index answers as a scan does"
+	deadlinesFire    check = "each deadline fires once"
 	loadsWhole       check = "a load brings its timers, at a higher index"
 	answersRight     check = "answers"
 	linearizable     check = "linearizable reads"

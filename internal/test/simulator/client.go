@@ -20,35 +20,39 @@ var ledgerSource string
 type opKind uint8
 
 const (
-	opInc        opKind = iota + 1 // counter:inc(1)
-	opAdd                          // ledger:add(id)
-	opCounter                      // counter:get()
-	opLedger                       // ledger:get()
-	opCount                        // ledger:count(id), where id identifies an earlier call
-	opDeploy                       // deploy counter.lua and ledger.lua
-	opSnapshot                     // take a snapshot
-	opTransfer                     // transfer leadership
-	opMember                       // change the configuration
-	opOpen                         // open a session
-	opLater                        // ledger:later(id, seconds), which sets a timer to call ledger:ring(id) once
-	opRevision                     // ledger:revision()
-	opRings                        // ledger:rings(), read once all timers have fired
-	opSetting                      // change a setting
-	opUser                         // change a user's permission, or remove the user
-	opLoad                         // a step of a load
-	opGuestRings                   // guest:rings(), like opRings
-	opReindex                      // deploy catalog.lua
-	opShuffle                      // catalog:shuffle()
+	opInc          opKind = iota + 1 // counter:inc(1)
+	opAdd                            // ledger:add(id)
+	opCounter                        // counter:get()
+	opLedger                         // ledger:get()
+	opCount                          // ledger:count(id), where id identifies an earlier call
+	opDeploy                         // deploy counter.lua and ledger.lua
+	opSnapshot                       // take a snapshot
+	opTransfer                       // transfer leadership
+	opMember                         // change the configuration
+	opOpen                           // open a session
+	opLater                          // ledger:later(id, seconds), which sets a timer to call ledger:ring(id) once
+	opRevision                       // ledger:revision()
+	opRings                          // ledger:rings(), read once all timers have fired
+	opSetting                        // change a setting
+	opUser                           // change a user's permission, or remove the user
+	opLoad                           // a step of a load
+	opGuestRings                     // guest:rings(), like opRings
+	opReindex                        // deploy catalog.lua
+	opShuffle                        // catalog:shuffle()
+	opDeployAlarms                   // deploy alarms.lua
+	opSetAlarms                      // alarms:set()
+	opAudit                          // alarms:audit(), read once the cluster has healed
 )
 
 func (k opKind) String() string {
 	return [...]string{"?", "counter:inc", "ledger:add", "counter:get", "ledger:get", "ledger:count", "deploy", "snapshot", "transfer", "member", "open",
-		"ledger:later", "ledger:revision", "ledger:rings", "setting", "user", "load", "guest:rings", "reindex", "catalog:shuffle"}[k]
+		"ledger:later", "ledger:revision", "ledger:rings", "setting", "user", "load", "guest:rings", "reindex", "catalog:shuffle",
+		"deploy alarms", "alarms:set", "alarms:audit"}[k]
 }
 
 func (k opKind) writes() bool { return k == opInc || k == opAdd || k == opLater }
 func (k opKind) reads() bool {
-	return slices.Contains([]opKind{opCounter, opLedger, opCount, opRevision, opRings, opGuestRings}, k)
+	return slices.Contains([]opKind{opCounter, opLedger, opCount, opRevision, opRings, opGuestRings, opAudit}, k)
 }
 
 // outcome is the result of a request as its client sees it.
@@ -83,7 +87,7 @@ type op struct {
 	setting      *setting // for opSetting: the setting to change
 	user, right  string   // for opUser: the user and the new permission; an empty permission removes the user
 	padding      int      // opAdd: size of an extra, ignored argument
-	payload      []byte   // the encoded request of an opTransfer, opMember, opLoad, opReindex or opShuffle
+	payload      []byte   // the encoded request of an opTransfer, opMember or opLoad, or of a command that names no op
 
 	session, serial, acked uint64
 	first                  *op  // for a retry, the first attempt
@@ -240,7 +244,7 @@ func (o *op) request(timeoutMs uint32) wire.Request {
 		counter, _ := scripts.Get("counter.lua")
 		req.Op = wire.OpDeploy
 		req.Payload = command.AppendDeploy(nil, 0, o.id, []command.Script{counter, {Name: "ledger.lua", Source: o.by.w.ledgerOf(o.revision)}})
-	case o.kind == opReindex:
+	case o.kind == opReindex, o.kind == opDeployAlarms:
 		req.Op = wire.OpDeploy
 	case o.kind == opSnapshot:
 		req.Op = wire.OpSnapshot

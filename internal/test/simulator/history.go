@@ -291,7 +291,7 @@ func (h *history) caller(user string, c command.Head) *op {
 		}
 		h.opened(id, user)
 		return nil
-	case c.Kind == command.Tick, c.Kind == command.Load, isCatalogs(c):
+	case c.Kind == command.Tick, c.Kind == command.Load, namesNoOp(c):
 		return nil
 	case !c.In:
 		return h.ops[c.Serial-1]
@@ -341,6 +341,9 @@ func (h *history) answered(o *op, res command.Result) outcome {
 	if o.kind == opReindex || o.kind == opShuffle {
 		h.catalogAnswered(o, res)
 		return unknown
+	}
+	if o.kind == opDeployAlarms || o.kind == opSetAlarms || o.kind == opAudit {
+		return h.alarmsAnswered(o, res)
 	}
 	s := &h.w.stats
 	switch res.Code {

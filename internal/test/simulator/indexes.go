@@ -46,8 +46,8 @@ func (w *world) scheduleIndexes() {
 	})
 }
 
-// isCatalogs reports whether a command is one of those above. Unlike other calls and deploys, they name no op.
-func isCatalogs(c command.Head) bool {
+// namesNoOp reports whether a command is one of those above, or of deadlines.go. The model ignores them.
+func namesNoOp(c command.Head) bool {
 	return (c.Kind == command.Call || c.Kind == command.Deploy) && !c.In && c.Serial == 0
 }
 

@@ -52,6 +52,9 @@ func (w *world) nemesis() {
 	if w.hasIndexes() {
 		w.scheduleIndexes()
 	}
+	if w.hasDeadlines() {
+		w.scheduleDeadlines()
+	}
 }
 
 // rivals disconnects all members from the leader at about the same time, so that several of
@@ -279,6 +282,7 @@ func (w *world) heal() {
 	w.converge()
 	w.timersRang()
 	w.guestRang()
+	w.alarmsRang()
 	w.history.finish()
 	w.history.linear()
 	w.enough()

@@ -37,6 +37,7 @@ type stats struct {
 	Loads            int `done:"loads committed"`
 	WaitingDeploys   int `done:"deploys that had to wait for their indexes"`
 	Duplicates       int `done:"calls and deploys that a unique index refused"`
+	Deadlines        int `done:"deadlines of rows fired and checked"`
 	EarlyCommits     int `done:"commits of loads that preceded their skip"`
 	Skips            int `done:"entries that skip indexes"`
 	NoLeader         int `done:"answers: no leader"`
