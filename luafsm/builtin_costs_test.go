@@ -111,6 +111,8 @@ o:remove("r")`},
 o:deposit("k1", 1, "d")
 o:withdraw("k1", 1, "w")
 o:transfer("k1", "k2", 1, "t")
+o:allow("k1", 5) o:available("k1") o:hold("k1", "k2", 2, "h", {timeout = 60}) o:capture("h", 1)
+o:hold("k1", "k2", 2, "v") o:expire_hold("v") o:void("v")
 o:configure({key_ttl = 60, statements = true}) o:expire()
 o:refund("d", 1, "r")
 o:reverse("t") o:payment("t") o:statement("k1")

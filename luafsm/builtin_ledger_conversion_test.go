@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/syncsh/syncsh/internal/builtin"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/test/effort"
 )
@@ -132,7 +133,7 @@ func TestUnreadablePaymentStopsOnlyTheConversion(t *testing.T) {
 
 func TestRefusalsBeginWithTheirCodes(t *testing.T) {
 	r := libraryRig(t, "ledger", `ledger:open("a") ledger:deposit("a", 9, "d") ledger:refund("d", 1, "r")
-ledger:withdraw("a", 1, "w") ledger:reverse("w")`, "nil")
+ledger:withdraw("a", 1, "w") ledger:reverse("w") ledger:open("c") ledger:hold("a", "c", 2, "h")`, "nil")
 	for _, c := range []struct {
 		code, method string
 		args         []any
@@ -145,6 +146,15 @@ ledger:withdraw("a", 1, "w") ledger:reverse("w")`, "nil")
 		{"no_payment", "reverse", []any{"new"}},
 		{"not_refundable", "reverse", []any{"r"}},
 		{"refund_too_large", "refund", []any{"d", 9, "new"}},
+		{"no_hold", "capture", []any{"new"}},
+		{"capture_too_large", "capture", []any{"h", 3}},
+		{"key_conflict", "refund", []any{"d", 1, "h"}},
+		{"key_conflict", "void", []any{"d"}},
+		{"invalid", "deposit", []any{"a", 0, "new"}},
+		{"invalid", "capture", []any{"h", 0}},
+		{"invalid", "hold", []any{"a", "a", 1, "new"}},
+		{"invalid", "allow", []any{"a", -1}},
+		{"invalid", "open", []any{""}},
 		{"limit", "deposit", []any{"a", float64(1 << 53), "new"}},
 	} {
 		res := r.call("ledger", c.method, c.args...)
@@ -152,4 +162,36 @@ ledger:withdraw("a", 1, "w") ledger:reverse("w")`, "nil")
 			t.Errorf("got %s, want it to begin with %s", show(res), want)
 		}
 	}
+	for _, call := range []string{
+		`deposit("a", 1, "k", 0)`, `deposit("a", 1, "k", {tag = 5})`, `transfer("a", "c", 1, "k", {timeout = 5})`, `hold("a", "c", 1, "k", {timeout = 0})`,
+		`hold("a", "c", 1, "k", {timeot = 5})`, `balance(5)`, `available(5)`, `configure{other = 1}`, `statement("a")`, `list("5")`,
+	} {
+		r.expectPart(call, r.mustExec(`return "[" .. select(2, pcall(function() ledger:`+call+` end))`), "[invalid: ledger:")
+	}
+}
+
+// The ledger of version 4 keeps its payments, and gains its tables and its index, even at a full quota.
+func TestLedgerGainsHoldsAtAFullQuota(t *testing.T) {
+	r := newLedger(t, releasedScript(t, "d3f7f583", "ledger.lua"), true)
+	r.fillQuota()
+	r.mustDeploy("ledger.lua", script(t, "ledger.lua"))
+	r.runFor(1000)
+	r.expect("the timers", r.timerCounts(), "0 pending, 0 failed, 0 evicted")
+	r.mustSetQuota(0)
+	r.expect("a retry, and a hold", r.mustExec(`ledger:deposit("a1", 1e9, "start1", {tag = "late"}) ledger:hold("a1", "a2", 1, "h")
+return table.size(ledger.payments), ledger.payments.start1.tag, ledger:available("a1")`), "1000 nil 999999999")
+}
+
+// A restore of an earlier point lets holds time out. A reset of the clock keeps the time that they had left.
+func TestHoldsAfterARestore(t *testing.T) {
+	r := newLedger(t, script(t, "ledger.lua"), false)
+	r.mustExec(`ledger:hold("a1", "a2", 1, "soon", {timeout = 1}) ledger:hold("a1", "a2", 1, "later", {timeout = 60})`)
+	r.expect("what is held", fmt.Sprint(r.m.HoldOverdue(r.clock+5000)), "{0 0}")
+	r.runFor(1000)
+	r.clock = 500_000
+	r.m.ResetClock(r.clock, map[string][]string{"ledger.lua": builtin.Named("ledger").Times})
+	r.runFor(58_999)
+	r.expect("before the timeout", r.mustExec("return table.size(ledger.holds)"), "1")
+	r.runFor(1)
+	r.expect("after it", r.mustExec("return table.size(ledger.holds)"), "0")
 }

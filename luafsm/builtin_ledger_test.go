@@ -62,12 +62,16 @@ func TestBytesOfAPayment(t *testing.T) {
 
 var refusalCode = regexp.MustCompile(`[a-z_]+: (ledger:)`)
 
-// withoutCode removes the codes of a refusal and of its error.
+// refusedAmounts matches the end of the refusals that once showed a balance.
+var refusedAmounts = regexp.MustCompile(` (has \d+, not|can't pay)( \d+)|( still has).*`)
+
+// withoutCode removes the codes of a refusal and of its error, and any balance.
 func withoutCode(result string) string {
+	result = refusedAmounts.ReplaceAllString(result, "$2$3")
 	return refusalCode.ReplaceAllString(strings.TrimPrefix(result, "script: "), "$1")
 }
 
-// The methods of release 0.15 return what they did there, with statements or without. Only the codes are new.
+// The methods of release 0.15 return what they did there, with statements or without. Only the refusals are new.
 func TestLedgerResultsOfTheLastRelease(t *testing.T) {
 	effort.Long(t)
 	rigs := []*rig{newRig(t), newRig(t), newRig(t)}

@@ -359,29 +359,49 @@ func TestPQueueModel(t *testing.T) {
 func TestLedgerModel(t *testing.T) {
 	effort.Long(t)
 	compareWithModel(t, "ledger", func(rng *rand.Rand, r *rig) func() modelCall {
+		type hold struct {
+			key, from, to string
+			amount        int
+			expires       int64
+		}
 		names := []string{"a", "b", "c"}
-		balance, total, serial := map[string]int{}, 0, 0
+		balance, credit, total, serial := map[string]int{}, map[string]int{}, 0, 0
+		var holds []hold
 		earlierCalls := map[string]modelCall{}
 		for _, n := range names {
 			r.call("ledger", "open", n)
 		}
+		available := func(who string) int {
+			n := balance[who] + credit[who]
+			for _, h := range holds {
+				if h.from == who {
+					n -= h.amount
+				}
+			}
+			return n
+		}
 		refuse := func(s modelCall, who string, n int) modelCall {
-			s.want = fmt.Sprintf("script: insufficient_funds: ledger:%s: %s has %d, not %d", map[string]string{"withdraw": "withdraw(account, amount, key)", "transfer": "transfer(from, to, amount, key)"}[s.method], who, balance[who], n)
+			params := "(from, to, amount, key)"
+			if s.method == "withdraw" {
+				params = "(account, amount, key)"
+			}
+			s.want = fmt.Sprintf("script: insufficient_funds: ledger:%s%s: %s can't pay %d", s.method, params, who, n)
 			return s
 		}
 		return func() modelCall {
 			serial++
+			holds = slices.DeleteFunc(holds, func(h hold) bool { return h.expires <= r.clock })
 			key, n := fmt.Sprint("k", serial), 1+rng.Intn(50)
 			from, to := names[rng.Intn(3)], names[rng.Intn(3)]
 			s := modelCall{method: "deposit", args: []any{from, n, key}}
-			switch op := rng.Intn(7); {
+			switch op := rng.Intn(13); {
 			case op == 0:
 				balance[from] += n
 				total += n
 				s.want = fmt.Sprint(balance[from])
 			case op == 1:
 				s.method = "withdraw"
-				if balance[from] < n {
+				if available(from) < n {
 					return refuse(s, from, n)
 				}
 				balance[from] -= n
@@ -389,7 +409,7 @@ func TestLedgerModel(t *testing.T) {
 				s.want = fmt.Sprint(balance[from])
 			case op < 4 && from != to:
 				s.method, s.args = "transfer", []any{from, to, n, key}
-				if balance[from] < n {
+				if available(from) < n {
 					return refuse(s, from, n)
 				}
 				balance[from] -= n
@@ -400,6 +420,30 @@ func TestLedgerModel(t *testing.T) {
 				return earlierCalls[slices.Sorted(maps.Keys(earlierCalls))[rng.Intn(len(earlierCalls))]]
 			case op == 5:
 				return modelCall{true, "balance", []any{from}, fmt.Sprint(balance[from])}
+			case op == 6:
+				credit[from] = 2 * (n - 1)
+				return modelCall{false, "allow", []any{from, credit[from]}, ""}
+			case (op == 7 || op == 8) && from != to:
+				const seconds = 16
+				options := codec.AppendInt(codec.AppendString(codec.AppendMapLen(nil, 1), "timeout"), seconds)
+				s = modelCall{method: "hold", args: []any{from, to, n, key, options}}
+				if available(from) < n {
+					return refuse(s, from, n)
+				}
+				expires := firstMillisecond(float64(r.clock)/1000 + seconds)
+				holds = append(holds, hold{key, from, to, n, int64(expires)})
+				return s
+			case op == 9 && len(holds) > 0:
+				h := holds[0]
+				holds = holds[1:]
+				if n > h.amount {
+					return modelCall{false, "void", []any{h.key}, "true"}
+				}
+				balance[h.from] -= n
+				balance[h.to] += n
+				s = modelCall{false, "capture", []any{h.key, n}, fmt.Sprint(balance[h.from], balance[h.to])}
+			case op < 12:
+				return modelCall{true, "available", []any{from}, fmt.Sprint(available(from))}
 			default:
 				return modelCall{true, "sum", nil, fmt.Sprint(total, 3)}
 			}

@@ -497,3 +497,54 @@ function T.replicated:expire(key) self.rows[key] = nil end`)
 		r.expect("the rows left", r.mustExec("return table.size(t.rows)"), "0")
 	}
 }
+
+// A method of an object without indexes starts their upkeep only when it uses another object. Its charges, and its
+// effects on that object's rows, are those of the general path.
+func TestUpkeepStartsWithTheFirstIndexedObject(t *testing.T) {
+	var outcomes []string
+	for _, general := range []bool{false, true} {
+		r := newBell(t)
+		r.m.store.NoFastPaths = general
+		r.mustDeploy("t.lua", `local T = object "t"
+function T:init() self.spare = {row = {due = 1}} end
+function T.replicated:run()
+  local row = self.spare.row
+  self.spare.row, row.due = nil, 2
+  pcall(function() bell.rows.undone = {due = 0} error("no") end)
+  bell.rung = {}
+  bell.rows.moved = row
+  row.due = 1001
+  return table.with_index(bell, "by_due"):count()
+end`)
+		results, charges := r.applyCharged(command.AppendCall(nil, 0, 0, "t", "run", args()))
+		outcomes = append(outcomes, fmt.Sprint(show(results[0]), charges, r.m.Digest()))
+		if err := checkIndexes(r.m); err != nil {
+			t.Error(err)
+		}
+		r.expectRung(999, "")
+		r.expectRung(1, "moved")
+	}
+	newRig(t).expect("the fast path", outcomes[0], outcomes[1])
+}
+
+// BenchmarkBesideDeadlines has the calls whose instructions the ledger's deadlines must not raise. Count those with
+// callgrind, as the difference between two values of -benchtime.
+func BenchmarkBesideDeadlines(b *testing.B) {
+	const perEntry = 250
+	increments := slices.Repeat([][]byte{command.AppendCall(nil, 0, 0, "counter", "inc", args())}, perEntry)
+	for _, ledger := range []struct{ name, source string }{{"0.18", releasedScript(b, "d3f7f583", "ledger.lua")}, {"now", script(b, "ledger.lua")}} {
+		b.Run("counter/ledger="+ledger.name, func(b *testing.B) {
+			r := newLedger(b, ledger.source, false)
+			r.mustDeploy("counter.lua", script(b, "counter.lua"))
+			for b.Loop() {
+				r.apply(increments...)
+			}
+		})
+		b.Run("transfer/ledger="+ledger.name, func(b *testing.B) {
+			r := newLedger(b, ledger.source, false)
+			for first := 0; b.Loop(); first += perEntry {
+				r.apply(transfers(first, perEntry)...)
+			}
+		})
+	}
+}

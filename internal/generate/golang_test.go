@@ -52,6 +52,10 @@ func _(ctx context.Context, limiter Ratelimiter, patience time.Duration) {
 
 // A program that spells out the options of release 0.15 still compiles.
 func _(ctx context.Context, ledger Ledger) {
+	ledger.Deposit(ctx, "a", 1, "key")
+	ledger.Withdraw(ctx, "a", 1, "key")
+	ledger.Transfer(ctx, "a", "b", 1, "key")
+	ledger.Transfer(ctx, "a", "b", 1, "key", &LedgerPaymentOptions{Tag: new("books")})
 	ledger.Configure(ctx, struct {
 		KeyTtl *int64 "syncsh:\"key_ttl\""
 		Keys   *int64 "syncsh:\"keys\""
@@ -95,6 +99,7 @@ func TestGoWrappers(t *testing.T) {
 		`syncsh:"children"`, `syncsh:"tags,omitempty"`,
 		"func (o Ledger) Reverse(ctx context.Context, key string) (reversed bool, err error)",
 		"func (o Ledger) Refund(ctx context.Context, paid string, amount int64, key string) ",
+		"amount int64, key string, options ...*LedgerPaymentOptions)",
 		"func (o Ledger) Statement(", "func (o Ledger) ConfigureWithStatements(", "func (o Ratelimiter) Reset(",
 		"func (o Lock) Hold(", "func (o Pqueue) Consume(",
 	} {

@@ -54,7 +54,7 @@ func TestMethodsSurplusArgumentIsReported(t *testing.T) {
 // Such a call runs as before, so it must not keep the built-in object from being updated.
 func TestSurplusArgumentOfAnUnchangedScriptIsNotReported(t *testing.T) {
 	ledger, _ := scripts.Get("ledger.lua")
-	lax := command.Script{Name: ledger.Name, Source: strings.Replace(ledger.Source, `object("ledger", {`, `object("ledger", {strict = false, `, 1)}
+	lax := command.Script{Name: ledger.Name, Source: strings.NewReplacer(`object("ledger", {`, `object("ledger", {strict = false, `, `, fire = "expire_hold"`, "").Replace(ledger.Source)}
 	if got := wrongArgumentsIn(t, []command.Script{lax, clubThatCalls(`ledger:open(name, bonus)`)}, []command.Script{ledger}); got != "" {
 		t.Errorf("got %q, want nothing", got)
 	}

@@ -282,7 +282,7 @@ func TestPaymentsThatBlock(t *testing.T) {
 		{"money that was spent", func(s *scene) {
 			bad := s.call("ledger:deposit", "ann", 5000, "wrong")
 			spent := s.call("ledger:transfer", "ann", "bob", 1200, "spent")
-			s.expectText(s.textOf(s.amending(bad)), fmt.Sprint("would have failed\n  ", spent), "ann has 1000, not 1200")
+			s.expectText(s.textOf(s.amending(bad)), fmt.Sprint("would have failed\n  ", spent), "ann can't pay 1200")
 			s.mustUndo(s.amending(bad, spent))
 			s.expectBalances(1000, 1000, 1000)
 		}},
