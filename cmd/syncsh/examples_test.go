@@ -26,7 +26,7 @@ func TestExampleDirectoriesPassCheck(t *testing.T) {
 			return nil // it has only client code
 		}
 		paths := []string{dir}
-		if e.Name() == "ledger" { // it calls that built-in object itself, which has to be named
+		if e.Name() == "ledger" || e.Name() == "subscriptions" { // they call that built-in object, which has to be named
 			paths = append(paths, "ledger")
 		}
 		project, err := deploy.ReadProject(paths)
