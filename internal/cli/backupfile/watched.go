@@ -15,7 +15,7 @@ type watchedStore struct {
 }
 
 func (s watchedStore) Sub(name string) backup.Store {
-	return watchedStore{s.Store.Sub(name), s.reading, backup.IsLine(name)}
+	return watchedStore{s.Store.Sub(name), s.reading, backup.IsTimeline(name)}
 }
 
 func (s watchedStore) Open(ctx context.Context, name string) (io.ReadCloser, int64, error) {

@@ -46,7 +46,7 @@ func noError(t *testing.T, err error) {
 	}
 }
 
-func (s site) logDir() string { return filepath.Join(s.dir, s.Line.String()) }
+func (s site) logDir() string { return filepath.Join(s.dir, s.Timeline.String()) }
 
 // uploadOrder uploads a piece with one entry of two calls, and returns its path.
 func (s site) uploadOrder() string {
@@ -332,13 +332,13 @@ func TestSeveralClusters(t *testing.T) {
 	s := newSite(t)
 	last := s.uploadOrder()
 	second := backuptest.NewCluster(t, backup.Dir(s.dir), clusterB, s.Now.Add(time.Minute))
-	if got := expectState(t, s.Cluster, s.dir, "", s.Index()); !strings.Contains(got.warnings, second.Line.String()) {
+	if got := expectState(t, s.Cluster, s.dir, "", s.Index()); !strings.Contains(got.warnings, second.Timeline.String()) {
 		t.Errorf("the warnings %q don't name the later log", got.warnings)
 	}
 	second.Backup()
 	second.Order("other")
 	second.Upload()
-	secondLog := filepath.Join(s.dir, second.Line.String())
+	secondLog := filepath.Join(s.dir, second.Timeline.String())
 	expectRefusal(t, s.dir, "", "2 clusters")
 	expectRefusal(t, s.dir, "4", "2 clusters")
 	expectState(t, s.Cluster, s.logDir()+"/", "", s.Index())
@@ -358,7 +358,7 @@ func TestSecondLine(t *testing.T) {
 	s := newSite(t)
 	reverted := s.Copy()
 	s.uploadOrder()
-	reverted.Line.Number = 2
+	reverted.Timeline.Number = 2
 	reverted.Now = s.Now.Add(time.Minute)
 	reverted.Begin()
 	reverted.Backup()

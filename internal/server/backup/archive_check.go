@@ -128,7 +128,7 @@ func (d *disagreement) Unwrap() error { return piece.ErrDisagree }
 
 // Later returns the location of a backup that has a lower index than the highest, although it is more recent
 // than that one and than every call. There is one if the cluster's data was put back to an earlier copy, and
-// no new line began. Otherwise Later returns "".
+// no new timeline began. Otherwise Later returns "".
 func (a *Archive) Later() (later, highest string) {
 	if len(a.Backups) == 0 {
 		return "", ""

@@ -11,8 +11,8 @@ import (
 // A Listing is what a destination holds.
 type Listing struct {
 	Choice   Choice     // among the backups alone
-	Archives []*Archive // the lines that have a backup, the one with the latest call or backup first
-	Baseless []*Archive // the lines without one, which can't be restored
+	Archives []*Archive // the timelines that have a backup, the one with the latest call or backup first
+	Baseless []*Archive // the timelines without one, which can't be restored
 }
 
 // List lists a destination and its logs. The archives use ctx for all their requests.
@@ -25,25 +25,25 @@ func List(ctx context.Context, root Store) (*Listing, error) {
 }
 
 // HasLog reports whether a destination's files include a log's subdirectory.
-func HasLog(files []File) bool { return len(linesIn(files, "")) > 0 }
+func HasLog(files []File) bool { return len(timelinesIn(files, "")) > 0 }
 
 // ListLogs is like List for a caller that has the destination's files.
 func ListLogs(ctx context.Context, root Store, files []File) (*Listing, error) {
 	l := &Listing{Choice: Choose(ctx, root, files)}
-	stored := linesIn(files, "")
-	lines := slices.Clone(stored)
+	stored := timelinesIn(files, "")
+	timelines := slices.Clone(stored)
 	for _, b := range l.Choice.Latest { // an earlier release, or a node without history, uploads no log
-		lines = append(lines, Line{b.Cluster, 1})
+		timelines = append(timelines, Timeline{b.Cluster, 1})
 	}
-	slices.SortFunc(lines, compareLines)
-	until := map[string]int64{} // when each cluster's next line began
-	for _, line := range slices.Backward(slices.Compact(lines)) {
-		a := &Archive{Line: line, ctx: ctx, root: root, store: openLine(root, line), hasDirectory: slices.Contains(stored, line)}
+	slices.SortFunc(timelines, compareTimelines)
+	until := map[string]int64{} // when each cluster's next timeline began
+	for _, timeline := range slices.Backward(slices.Compact(timelines)) {
+		a := &Archive{Timeline: timeline, ctx: ctx, root: root, store: openTimeline(root, timeline), hasDirectory: slices.Contains(stored, timeline)}
 		if err := a.Refresh(); err != nil {
 			return nil, err
 		}
-		a.takeBackups(l.Choice.Backups, until[line.Cluster])
-		until[line.Cluster] = cmp.Or(a.begin, until[line.Cluster])
+		a.takeBackups(l.Choice.Backups, until[timeline.Cluster])
+		until[timeline.Cluster] = cmp.Or(a.begin, until[timeline.Cluster])
 		if len(a.Backups) > 0 {
 			l.Archives = append(l.Archives, a)
 		} else {
@@ -54,7 +54,7 @@ func ListLogs(ctx context.Context, root Store, files []File) (*Listing, error) {
 	return l, nil
 }
 
-// takeBackups sets a.Backups to those that belong to the line.
+// takeBackups sets a.Backups to those that belong to the timeline.
 func (a *Archive) takeBackups(backups []Backup, until int64) {
 	logEnd := a.end
 	for _, b := range backups {
@@ -62,7 +62,7 @@ func (a *Archive) takeBackups(backups []Backup, until int64) {
 		if _, generated := parseName(b.File); !generated && b.Index <= logEnd {
 			continue
 		}
-		if a.Line.includes(b.Name, a.begin, until) {
+		if a.Timeline.includes(b.Name, a.begin, until) {
 			a.Backups = append(a.Backups, b)
 			a.end = max(a.end, b.Index)
 		}
@@ -70,12 +70,12 @@ func (a *Archive) takeBackups(backups []Backup, until int64) {
 	slices.SortFunc(a.Backups, func(a, b Backup) int { return compare(a.Name, b.Name) })
 }
 
-// Select returns a line's archive, or nil if it has no backup. If the line has no Number, Select returns
+// Select returns a timeline's archive, or nil if it has no backup. If the timeline has no Number, Select returns
 // the cluster's last one.
-func (l *Listing) Select(line Line) (selected *Archive) {
+func (l *Listing) Select(timeline Timeline) (selected *Archive) {
 	for _, a := range l.Archives {
-		matches := a.Line == line || (line.Number == 0 && a.Line.Cluster == line.Cluster)
-		if matches && (selected == nil || a.Line.Number > selected.Line.Number) {
+		matches := a.Timeline == timeline || (timeline.Number == 0 && a.Timeline.Cluster == timeline.Cluster)
+		if matches && (selected == nil || a.Timeline.Number > selected.Timeline.Number) {
 			selected = a
 		}
 	}
@@ -84,15 +84,15 @@ func (l *Listing) Select(line Line) (selected *Archive) {
 
 // Only returns the archive that the destination as a whole stands for. It returns nil if there is none,
 // or if the user must choose. Nothing shows which of several clusters is the right one: the newest may be
-// a drill, or have started empty. A cluster's last line is chosen if it has passed the others, and they
+// a drill, or have started empty. A cluster's last timeline is chosen if it has passed the others, and they
 // have been silent since it began.
 func (l *Listing) Only() *Archive {
 	if len(l.Archives) == 0 {
 		return nil
 	}
-	last := l.Select(Line{Cluster: l.Archives[0].Line.Cluster})
+	last := l.Select(Timeline{Cluster: l.Archives[0].Timeline.Cluster})
 	for _, a := range l.Archives {
-		passed := a.Line.Cluster == last.Line.Cluster && a.end < last.end && a.Newest().UnixMilli() < last.begin
+		passed := a.Timeline.Cluster == last.Timeline.Cluster && a.end < last.end && a.Newest().UnixMilli() < last.begin
 		if a != last && !passed {
 			return nil
 		}

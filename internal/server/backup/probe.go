@@ -16,10 +16,10 @@ func probe(ctx context.Context, root Store, files []File, cluster, node string) 
 	if err := probeFile(ctx, root, name); err != nil {
 		return err
 	}
-	if len(linesIn(files, cluster)) == 0 {
+	if len(timelinesIn(files, cluster)) == 0 {
 		return nil
 	}
-	return probeFile(ctx, openLine(root, newestLine(files, cluster)), name)
+	return probeFile(ctx, openTimeline(root, newestTimeline(files, cluster)), name)
 }
 
 func probeFile(ctx context.Context, s Store, name string) error {

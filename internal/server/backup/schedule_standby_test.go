@@ -57,7 +57,7 @@ func (s restrictedStore) Delete(ctx context.Context, name string) error {
 func TestStandbyProbesItsPermissions(t *testing.T) {
 	r := newScheduleCluster(t, 1)
 	s, cluster, writes := r.schedules[0], r.awaitSettled().Cluster, 0
-	log := r.store.Location(Line{cluster, 1}.String())
+	log := r.store.Location(Timeline{cluster, 1}.String())
 	r.check(os.Mkdir(log, 0o700))
 	r.check(os.WriteFile(r.store.Location(".probe-"+s.node.ID().String()+partialSuffix), nil, 0o600)) // as a crash leaves it
 	standBy := func(refused string) (alarms string) {

@@ -153,8 +153,8 @@ func TestLeaderlessNodeOnlyAppends(t *testing.T) {
 	behind.expect("2-4")
 }
 
-// A cluster that was put back to an earlier copy begins a new line, whether or not it has passed the old one.
-func TestRevertedClusterBeginsANewLine(t *testing.T) {
+// A cluster that was put back to an earlier copy begins a new timeline, whether or not it has passed the old one.
+func TestRevertedClusterBeginsANewTimeline(t *testing.T) {
 	for name, calls := range map[string]int{"behind": 1, "ahead": 9} {
 		t.Run(name, func(t *testing.T) {
 			h := newTestHost(t)
@@ -173,14 +173,14 @@ func TestRevertedClusterBeginsANewLine(t *testing.T) {
 			reverted.backUp()
 			reverted.calls(2, 10)
 			if !slices.Equal(h.pieces(1), old) || len(h.pieces(2)) != 2 || reverted.report.Status.Index != reverted.index {
-				t.Fatalf("the lines have %v and %v, and the report is %+v", h.pieces(1), h.pieces(2), reverted.report)
+				t.Fatalf("the timelines have %v and %v, and the report is %+v", h.pieces(1), h.pieces(2), reverted.report)
 			}
 
 			reverted.expireOldestBackup()
 			reverted.expireOldestBackup()
 			reverted.run(0)
 			if left := h.pieces(1); len(left) > 0 {
-				t.Errorf("the old line has outlived its backups: %v", left)
+				t.Errorf("the old timeline has outlived its backups: %v", left)
 			}
 		})
 	}

@@ -13,26 +13,26 @@ import (
 type room struct {
 	free func(path string) (int64, error)
 
-	mu    sync.Mutex
-	line  Dir
-	bytes int64 // the size of line at its last listing, plus what was admitted since
+	mu       sync.Mutex
+	timeline Dir
+	bytes    int64 // the size of timeline at its last listing, plus what was admitted since
 }
 
-// admit returns the error of a full disk unless a line has room for another piece. It leaves other errors to the upload.
-func (r *room) admit(ctx context.Context, line Dir, bytes int64) error {
-	free, err := r.free(string(line))
+// admit returns the error of a full disk unless a timeline has room for another piece. It leaves other errors to the upload.
+func (r *room) admit(ctx context.Context, timeline Dir, bytes int64) error {
+	free, err := r.free(string(timeline))
 	if err != nil || free <= 0 { // some file systems always report 0
 		return nil
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	fits := func() bool { return r.bytes+bytes <= free-bytes }
-	if r.line != line || !fits() { // pieces may have been deleted
-		files, err := line.List(ctx)
+	if r.timeline != timeline || !fits() { // pieces may have been deleted
+		files, err := timeline.List(ctx)
 		if err != nil {
 			return nil
 		}
-		r.line = line
+		r.timeline = timeline
 		r.bytes = 0
 		for _, f := range files {
 			r.bytes += f.Size

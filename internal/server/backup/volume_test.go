@@ -50,7 +50,7 @@ func (m *mountPoint) must(err error) {
 func (m *mountPoint) expect(works bool) error {
 	m.Helper()
 	_, listed := m.store.List(m.Context())
-	written := m.store.Sub(Line{m.Cluster(), 1}.String()).Put(m.Context(), "file", io.NewSectionReader(strings.NewReader("x"), 0, 1))
+	written := m.store.Sub(Timeline{m.Cluster(), 1}.String()).Put(m.Context(), "file", io.NewSectionReader(strings.NewReader("x"), 0, 1))
 	if (listed == nil) != works || (written == nil) != works {
 		m.Fatalf("listing: %v; writing: %v; want them to work: %v", listed, written, works)
 	}
@@ -101,11 +101,11 @@ func TestEmptyDirectoryOnAKnownVolume(t *testing.T) {
 // The disk may also hold a data directory, so the log takes at most half of the space. Backups may take the rest.
 func TestLogLeavesRoomOnItsDisk(t *testing.T) {
 	m := newMountPoint(t)
-	line := m.store.Sub(Line{m.Cluster(), 1}.String())
-	m.must(line.Delete(t.Context(), "file"))
+	timeline := m.store.Sub(Timeline{m.Cluster(), 1}.String())
+	m.must(timeline.Delete(t.Context(), "file"))
 	room := &m.store.(guardedDir).volume.room
 	room.free = func(string) (int64, error) {
-		files, err := line.List(t.Context())
+		files, err := timeline.List(t.Context())
 		return 1000 - 100*int64(len(files)), err
 	}
 	put := func(s Store, name string) error {
@@ -113,16 +113,16 @@ func TestLogLeavesRoomOnItsDisk(t *testing.T) {
 	}
 	piece := func(i uint64) string { return Piece{After: i, Last: i + 1}.String() }
 	for i := range uint64(5) {
-		m.must(put(line, piece(i)))
+		m.must(put(timeline, piece(i)))
 	}
-	if err := put(line, piece(5)); !persist.IsDiskFull(err) {
+	if err := put(timeline, piece(5)); !persist.IsDiskFull(err) {
 		t.Fatalf("a piece beyond half of the disk returns %v", err)
 	}
 	m.must(put(m.store, "backup"+Suffix))
 
-	m.must(line.Delete(t.Context(), piece(0)))
-	m.must(put(line, piece(5)))
+	m.must(timeline.Delete(t.Context(), piece(0)))
+	m.must(put(timeline, piece(5)))
 
 	room.free = func(string) (int64, error) { return 0, nil }
-	m.must(put(line, piece(6)))
+	m.must(put(timeline, piece(6)))
 }

@@ -117,8 +117,8 @@ func (b *backups) archive() *backup.Archive {
 		b.w.fail(simulatorItself, "%v", err)
 	}
 	for _, a := range slices.Concat(l.Archives, l.Baseless) {
-		if a.Line.Number > 1 {
-			b.w.fail(backupIsTrue, "%s has begun, although the cluster has lost nothing", a.Line)
+		if a.Timeline.Number > 1 {
+			b.w.fail(backupIsTrue, "%s has begun, although the cluster has lost nothing", a.Timeline)
 		}
 	}
 	return l.Only()
@@ -169,7 +169,7 @@ func (b *backups) change(m *member, verb, name string, do func() error) error {
 
 // listLog returns the ranges that the pieces cover, judging by their names.
 func (b *backups) listLog() (ranges [][2]uint64) {
-	files, _ := b.store.Sub(backup.Line{Cluster: clusterID, Number: 1}.String()).List(context.Background())
+	files, _ := b.store.Sub(backup.Timeline{Cluster: clusterID, Number: 1}.String()).List(context.Background())
 	for _, f := range files { // in the order of their first indexes
 		var first, last uint64
 		if _, err := fmt.Sscanf(f.Name, "%d-%d-", &first, &last); err != nil {

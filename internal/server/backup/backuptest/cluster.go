@@ -27,10 +27,10 @@ function Shop.replicated:order(id) self.orders[id] = index() end`
 // A Cluster applies commands to a state machine, and writes its backups and its log when a test says so.
 // It names the pieces as docs/internals/FORMATS.md says, without the code of package backup.
 type Cluster struct {
-	Line    backup.Line
-	Machine *luafsm.Machine
-	Now     time.Time                // the next entry is one second later
-	Digests map[uint64]luafsm.Digest // of the state after each entry
+	Timeline backup.Timeline
+	Machine  *luafsm.Machine
+	Now      time.Time                // the next entry is one second later
+	Digests  map[uint64]luafsm.Digest // of the state after each entry
 
 	t       testing.TB
 	store   backup.Store
@@ -40,7 +40,7 @@ type Cluster struct {
 
 // NewCluster returns a cluster that has deployed the object shop, at the given time.
 func NewCluster(t testing.TB, store backup.Store, id string, now time.Time) *Cluster {
-	c := &Cluster{Line: backup.Line{Cluster: id, Number: 1}, Machine: luafsm.New(luafsm.Options{}), Now: now, Digests: map[uint64]luafsm.Digest{}, t: t, store: store}
+	c := &Cluster{Timeline: backup.Timeline{Cluster: id, Number: 1}, Machine: luafsm.New(luafsm.Options{}), Now: now, Digests: map[uint64]luafsm.Digest{}, t: t, store: store}
 	c.Commit(command.AppendUpgrade(nil, 15))
 	c.Commit(command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "shop.lua", Source: shopScript}}))
 	c.pending = nil
@@ -59,16 +59,16 @@ func (c *Cluster) put(store backup.Store, name string, content []byte) {
 	c.must(store.Put(c.t.Context(), name, io.NewSectionReader(bytes.NewReader(content), 0, int64(len(content)))))
 }
 
-// Begin writes the marker of c.Line.
+// Begin writes the marker of c.Timeline.
 func (c *Cluster) Begin() {
-	c.put(c.store.Sub(c.Line.String()), fmt.Sprintf("%d.begin", c.Now.UnixMilli()), []byte(c.Line.Cluster+"\n"))
+	c.put(c.store.Sub(c.Timeline.String()), fmt.Sprintf("%d.begin", c.Now.UnixMilli()), []byte(c.Timeline.Cluster+"\n"))
 }
 
 // Copy returns a cluster with the same state and destination.
 func (c *Cluster) Copy() *Cluster {
 	m, err := c.Machine.Clone(luafsm.Options{}, func() error { return nil })
 	c.must(err)
-	return &Cluster{Line: c.Line, Machine: m, Now: c.Now, Digests: map[uint64]luafsm.Digest{}, t: c.t, store: c.store}
+	return &Cluster{Timeline: c.Timeline, Machine: m, Now: c.Now, Digests: map[uint64]luafsm.Digest{}, t: c.t, store: c.store}
 }
 
 // Index returns the last log index.
@@ -127,9 +127,9 @@ func (c *Cluster) Upload() string {
 		content = append(content, f.Bytes...)
 		clock = max(clock, f.Clock)
 	}
-	sum := xxh3.HashSeed(content, xxh3.HashString(c.Line.Cluster))
+	sum := xxh3.HashSeed(content, xxh3.HashString(c.Timeline.Cluster))
 	name := fmt.Sprintf("%016d-%016d-%d-%016x.log", frames[0].After+1, frames[len(frames)-1].Last, clock, sum)
-	c.put(c.store.Sub(c.Line.String()), name, content)
+	c.put(c.store.Sub(c.Timeline.String()), name, content)
 	return name
 }
 
@@ -138,12 +138,12 @@ func (c *Cluster) Backup() string {
 	v := c.Machine.Publish()
 	defer v.Release()
 	path := filepath.Join(c.t.TempDir(), "backup")
-	member := raft.Member{ID: raft.ID(xxh3.HashString(c.Line.Cluster)), Role: raft.Voter, Name: "n1", Addr: "n1:7400"}
+	member := raft.Member{ID: raft.ID(xxh3.HashString(c.Timeline.Cluster)), Role: raft.Voter, Name: "n1", Addr: "n1:7400"}
 	_, err := persist.WriteSnapshotFile(path, raft.SnapshotMeta{Index: c.Machine.Index(), Term: 1, Config: raft.Configuration{Members: []raft.Member{member}}}, v.Dump)
 	c.must(err)
 	content, err := os.ReadFile(path)
 	c.must(err)
-	name := backup.Name{Time: c.Now, Cluster: c.Line.Cluster, Index: c.Index()}.String()
+	name := backup.Name{Time: c.Now, Cluster: c.Timeline.Cluster, Index: c.Index()}.String()
 	c.put(c.store, name, content)
 	return name
 }

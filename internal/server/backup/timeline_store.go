@@ -17,28 +17,30 @@ import (
 	"github.com/syncsh/syncsh/persist"
 )
 
-// beginSuffix ends the name of a marker. The rest of the name is when its line began, in Unix milliseconds.
+// beginSuffix ends the name of a marker. The rest of the name is when its timeline began, in Unix milliseconds.
 const beginSuffix = ".begin"
 
 // pieceBytesMax bounds the file that is read as a piece. A piece has a few megabytes, and at most one large entry.
 const pieceBytesMax = 256 << 20
 
-// A lineStore is a line's subdirectory.
-type lineStore struct {
+// A timelineStore is a timeline's subdirectory.
+type timelineStore struct {
 	Store
-	Line
+	Timeline
 }
 
-func openLine(root Store, l Line) lineStore { return lineStore{root.Sub(l.String()), l} }
+func openTimeline(root Store, l Timeline) timelineStore {
+	return timelineStore{root.Sub(l.String()), l}
+}
 
-// contents is the listing of a line.
+// contents is the listing of a timeline.
 type contents struct {
 	pieces []Piece // sorted by sortPieces
 	begin  int64   // the time of the earliest marker, or 0 if there is none
 	files  []File  // all that are not pieces
 }
 
-func (s lineStore) contents(ctx context.Context) (c contents, err error) {
+func (s timelineStore) contents(ctx context.Context) (c contents, err error) {
 	files, err := s.List(ctx)
 	if err != nil {
 		return c, fmt.Errorf("list %s: %w", s.Location(""), err)
@@ -67,24 +69,24 @@ func beginTime(name string) int64 {
 	return ms
 }
 
-func (s lineStore) put(ctx context.Context, name string, content []byte) error {
+func (s timelineStore) put(ctx context.Context, name string, content []byte) error {
 	if err := s.Put(ctx, name, io.NewSectionReader(bytes.NewReader(content), 0, int64(len(content)))); err != nil {
 		return fmt.Errorf("write %s: %w", s.Location(name), err)
 	}
 	return nil
 }
 
-func (s lineStore) markBegin(ctx context.Context, ms int64) error {
+func (s timelineStore) markBegin(ctx context.Context, ms int64) error {
 	return s.put(ctx, fmt.Sprint(ms, beginSuffix), []byte(s.Cluster+"\n"))
 }
 
 // sum depends on the cluster, so that a piece which was copied from another cluster's log is corrupt.
-func (s lineStore) sum(content []byte) uint64 {
+func (s timelineStore) sum(content []byte) uint64 {
 	return xxh3.HashSeed(content, xxh3.HashString(s.Cluster))
 }
 
 // write stores one or more consecutive frames as a piece.
-func (s lineStore) write(ctx context.Context, frames ...piece.Frame) (Piece, error) {
+func (s timelineStore) write(ctx context.Context, frames ...piece.Frame) (Piece, error) {
 	p := Piece{After: frames[0].After, Last: frames[len(frames)-1].Last}
 	parts := make([][]byte, len(frames))
 	for i, f := range frames {
@@ -101,7 +103,7 @@ func (s lineStore) write(ctx context.Context, frames ...piece.Frame) (Piece, err
 }
 
 // read returns a piece's frames. It returns persist.ErrDamage only if all listed bytes have arrived.
-func (s lineStore) read(ctx context.Context, p Piece) ([]piece.Frame, error) {
+func (s timelineStore) read(ctx context.Context, p Piece) ([]piece.Frame, error) {
 	location := s.Location(p.String())
 	if p.Size > pieceBytesMax {
 		return nil, &persist.DamageError{File: location, Reason: "it is too large for a piece of the log"}
@@ -127,7 +129,7 @@ func (s lineStore) read(ctx context.Context, p Piece) ([]piece.Frame, error) {
 	return frames, nil
 }
 
-func (s lineStore) download(ctx context.Context, p Piece) ([]byte, error) {
+func (s timelineStore) download(ctx context.Context, p Piece) ([]byte, error) {
 	r, _, err := s.Open(ctx, p.String())
 	if err != nil {
 		return nil, err
@@ -145,7 +147,7 @@ type fetched struct {
 }
 
 // readAll reads pieces, up to the given number at a time. Unless that is above 1, it starts no goroutine.
-func (s lineStore) readAll(ctx context.Context, pieces []Piece, parallel int) []fetched {
+func (s timelineStore) readAll(ctx context.Context, pieces []Piece, parallel int) []fetched {
 	results := make([]fetched, len(pieces))
 	var readers sync.WaitGroup
 	slots := make(chan struct{}, max(parallel, 0))
