@@ -365,7 +365,7 @@ func NewFakeCheckout(t *testing.T) string {
 // MakeRunCommand returns the command that "make run" executes once it has built bin/syncsh.
 func MakeRunCommand(t *testing.T) string {
 	t.Helper()
-	recipe := regexp.MustCompile(`\nrun: build .*\n\t@(.*)\n\n`).FindStringSubmatch(nodetest.MustReadFile(t, "../../../../Makefile"))
+	recipe := regexp.MustCompile(`\nrun: build.*\n\t@(.*)\n\n`).FindStringSubmatch(nodetest.MustReadFile(t, "../../../../Makefile"))
 	if recipe == nil {
 		t.Fatal("the Makefile has no target run that builds and then executes one command")
 	}
