@@ -25,6 +25,7 @@ func clusterBackup(nodes []StatusNode) *BackupStatus {
 	shared := *newest
 	shared.EverySeconds = 0
 	shared.Keep = 0
+	shared.KeepPeriods = ""
 	shared.Elsewhere = false
 	shared.Log = nil
 	if uploader != nil {

@@ -157,10 +157,12 @@ type TimerList = command.TimerList
 //		FailedAt int64  // log clock, Unix milliseconds
 //		Error    string
 //		// Missing means that the timer can't run yet, and fires by itself once it can: its method
-//		// is missing, an object is migrating, or the quota is full. Error says which.
+//		// is missing, an object is migrating, or the quota is full. Error says which. It is also set
+//		// for rows that have failed, since those are always retried.
 //		Missing bool
 //	}
 //
+//	func (t FailedTimer) IsDeadline() bool
 //	func (t FailedTimer) LacksMethod() bool
 type FailedTimer = command.FailedTimer
 
@@ -173,6 +175,8 @@ type FailedTimer = command.FailedTimer
 //		Args   []byte // a msgpack array; nil if it is too long to list
 //		DueAt  int64  // log clock, Unix milliseconds
 //	}
+//
+//	func (t PendingTimer) IsDeadline() bool
 type PendingTimer = command.PendingTimer
 
 // MigrationList counts the stepwise migrations that are pending or have failed, and lists up to
@@ -444,7 +448,8 @@ type HolderUsage = wire.HolderUsage
 //		// The reporting node's own schedule. These fields are zero in the status of the cluster.
 //		EverySeconds float64
 //		Keep         int
-//		Elsewhere    bool // the backup is not in the node's destination
+//		KeepPeriods  string // such as daily=7,weekly=4
+//		Elsewhere    bool   // the backup is not in the node's destination
 //
 //		Log *BackupLogStatus // nil if the node never uploads the log
 //	}

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"bytes"
 	"fmt"
 	"net"
 	"os"
@@ -36,7 +37,11 @@ func TestNotify(t *testing.T) {
 			b := make([]byte, 100)
 			// The error is ignored: if the socket is unusable, the Read below fails too.
 			l.SetReadDeadline(time.Now().Add(patience))
-			if n, err := l.Read(b); err != nil || string(b[:n]) != want {
+			n, err := l.Read(b)
+			for err == nil && bytes.HasPrefix(b[:n], []byte("STATUS=")) {
+				n, err = l.Read(b)
+			}
+			if err != nil || string(b[:n]) != want {
 				t.Fatalf("%s: %q, %v; want %s", name, b[:n], err, want)
 			}
 		}

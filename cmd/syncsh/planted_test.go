@@ -27,6 +27,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/watch"
 	"github.com/syncsh/syncsh/internal/server/backup"
 	"github.com/syncsh/syncsh/internal/server/node"
+	"github.com/syncsh/syncsh/internal/server/service"
 	"github.com/syncsh/syncsh/internal/test/cluster"
 	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
@@ -134,8 +135,8 @@ func (c *faultCluster) setKV(size int) {
 func (c *faultCluster) scheduleBackups(to string) {
 	ctx, cancel := context.WithCancel(c.Context())
 	var running sync.WaitGroup
-	s := &backup.Schedule{Store: backup.Dir(to), Every: time.Second, Keep: 1, Log: slog.New(slog.DiscardHandler)}
-	running.Go(func() { s.Run(ctx, c.nodes[0]) })
+	cfg := backup.Config{Store: backup.Dir(to), Every: time.Second, Keep: backup.Keep{Newest: 1}, Log: slog.New(slog.DiscardHandler)}
+	running.Go(func() { service.RunBackups(ctx, c.nodes[0], cfg) })
 	c.Cleanup(func() { cancel(); running.Wait() })
 }
 

@@ -19,6 +19,7 @@ import (
 func TestLogInS3(t *testing.T) {
 	t.Run("mock", func(t *testing.T) { restoreLogFromS3(t, s3test.StartMock(t, s3test.Rules{}).Env()) })
 	t.Run("SeaweedFS", func(t *testing.T) { restoreLogFromS3(t, s3test.Start(t)) })
+	t.Run("SeaweedFS with versioning", func(t *testing.T) { restoreLogFromS3(t, s3test.StartVersioned(t)) })
 }
 
 func restoreLogFromS3(t *testing.T, env []string) {

@@ -80,6 +80,8 @@ func (a *Archive) CheckSpans() error {
 			continue
 		case isDamage(err):
 			a.Corrupt = append(a.Corrupt, err)
+		case isRefused(err) && b.Period != "": // a lifecycle rule may have archived it
+			a.Refused = append(a.Refused, err)
 		case !errors.Is(err, fs.ErrNotExist): // otherwise it has expired since the listing
 			return err
 		}

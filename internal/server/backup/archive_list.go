@@ -27,6 +27,11 @@ func List(ctx context.Context, root Store) (*Listing, error) {
 // HasLog reports whether a destination's files include a log's subdirectory.
 func HasLog(files []File) bool { return len(timelinesIn(files, "")) > 0 }
 
+// HasPeriods reports whether any backup is kept for a day, a week or a month.
+func HasPeriods(backups []Backup) bool {
+	return slices.ContainsFunc(backups, func(b Backup) bool { return b.Period != "" })
+}
+
 // ListLogs is like List for a caller that has the destination's files.
 func ListLogs(ctx context.Context, root Store, files []File) (*Listing, error) {
 	l := &Listing{Choice: Choose(ctx, root, files)}

@@ -62,7 +62,7 @@ func TestStandbyProbesItsPermissions(t *testing.T) {
 	r.check(os.WriteFile(r.store.Location(".probe-"+s.node.ID().String()+partialSuffix), nil, 0o600)) // as a crash leaves it
 	standBy := func(refused string) (alarms string) {
 		s.Store = restrictedStore{Store: r.store.Dir, refused: refused, writes: &writes}
-		s.standBy(t.Context(), cluster, r.now)
+		s.standBy(t.Context(), r.now)
 		for _, a := range r.awaitSettled().Nodes[0].Alarms {
 			alarms += a.Name + ": " + a.Text
 		}

@@ -53,7 +53,7 @@ func TestFailedDownloadIsNoCorruption(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r := newScheduleCluster(t, 1)
 			s := r.schedules[0]
-			s.Keep = 3
+			s.Keep.Newest = 3
 			r.advanceAndCheck(0, "", 0)
 			r.write()
 			r.advanceAndCheck(time.Hour, "", 0, 60)

@@ -16,6 +16,9 @@ const (
 	skipClockSkew = time.Minute // added to the age: the lost leader's clock may have been ahead
 )
 
+// skipLeast is the skip for a state of no age. A cluster that is below this index has not been restored.
+const skipLeast = uint64(skipClockSkew/time.Millisecond) * skipPerMs
+
 // skipEpoch is the assumed time of a state whose clock is unset or in the future.
 var skipEpoch = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 

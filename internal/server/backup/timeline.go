@@ -13,7 +13,7 @@ import (
 const TimelinePrefix = "log-"
 
 // A Timeline is one past of a cluster, whose log has a subdirectory of its own. A cluster begins a further
-// timeline if it has lost calls that the destination holds, since it then issues their indexes again.
+// timeline if it can't continue the last one; see resume.go.
 type Timeline struct {
 	Cluster string
 	Number  int // from 1
@@ -71,18 +71,14 @@ func newestTimeline(files []File, cluster string) Timeline {
 // includes reports whether a backup was taken on the timeline. begin is when the timeline began, and until is
 // when the cluster's next one did, or 0. Both are in Unix milliseconds, while a name has whole seconds.
 func (l Timeline) includes(n Name, begin, until int64) bool {
+	if n.Timeline != 0 {
+		return l == Timeline{n.Cluster, n.Timeline}
+	}
 	second := n.Time.Unix()
 	return n.Cluster == l.Cluster && (l.Number == 1 || second >= begin/1000) && (until == 0 || second < until/1000)
 }
 
-// snapshotsOf returns a timeline's scheduled backups, and optionally its manual ones, oldest first.
-// begin and until are as in Timeline.includes.
-func snapshotsOf(files []File, l Timeline, begin, until int64, manual bool) (names []Name) {
-	for _, f := range files {
-		if n, ok := parseName(f.Name); ok && (manual || !n.Manual) && l.includes(n, begin, until) {
-			names = append(names, n)
-		}
-	}
-	slices.SortFunc(names, compare)
-	return names
+// backupsOf returns a timeline's scheduled backups, oldest first. begin and until are as in Timeline.includes.
+func backupsOf(files []File, l Timeline, begin, until int64) []Name {
+	return slices.DeleteFunc(scheduled(files, l.Cluster), func(n Name) bool { return !l.includes(n, begin, until) })
 }

@@ -55,16 +55,38 @@ func cover(pieces []Piece) (chain []Piece) {
 	return chain
 }
 
-// holes returns the ranges (after, last] within (from, to] that a chain lacks.
-func holes(chain []Piece, from, to uint64) (missing [][2]uint64) {
+// A Range is the log indexes in (After, Last].
+type Range struct{ After, Last uint64 }
+
+func (r Range) contains(other Range) bool { return r.After <= other.After && other.Last <= r.Last }
+
+func (r Range) overlaps(other Range) bool { return r.After < other.Last && other.After < r.Last }
+
+// pairsOf returns ranges as a status has them.
+func pairsOf(ranges []Range) (pairs [][2]uint64) {
+	for _, r := range ranges {
+		pairs = append(pairs, [2]uint64{r.After, r.Last})
+	}
+	return pairs
+}
+
+func rangesOf(pairs [][2]uint64) (ranges []Range) {
+	for _, pair := range pairs {
+		ranges = append(ranges, Range{pair[0], pair[1]})
+	}
+	return ranges
+}
+
+// holes returns the ranges within (from, to] that a chain lacks.
+func holes(chain []Piece, from, to uint64) (missing []Range) {
 	for _, p := range chain {
 		if p.After > from && from < to {
-			missing = append(missing, [2]uint64{from, min(p.After, to)})
+			missing = append(missing, Range{from, min(p.After, to)})
 		}
 		from = max(from, p.Last)
 	}
 	if from < to {
-		missing = append(missing, [2]uint64{from, to})
+		missing = append(missing, Range{from, to})
 	}
 	return missing
 }

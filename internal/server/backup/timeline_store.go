@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"strconv"
 	"strings"
 	"sync"
@@ -17,8 +18,18 @@ import (
 	"github.com/syncsh/syncsh/persist"
 )
 
-// beginSuffix ends the name of a marker. The rest of the name is when its timeline began, in Unix milliseconds.
-const beginSuffix = ".begin"
+// Beside its pieces, a timeline has small files as markers.
+const (
+	// beginSuffix follows the time at which the timeline began, in Unix milliseconds.
+	beginSuffix = ".begin"
+	// hostSuffix follows a time at which a node began to upload. The file describes that node.
+	hostSuffix = ".host"
+	// endMarker sorts after all other files, so a listing that lacks it has ended early. It holds the time of the
+	// timeline's beginning, whose marker such a listing lacks too.
+	endMarker = "end"
+
+	markerBytesMax = 512
+)
 
 // pieceBytesMax bounds the file that is read as a piece. A piece has a few megabytes, and at most one large entry.
 const pieceBytesMax = 256 << 20
@@ -37,10 +48,34 @@ func openTimeline(root Store, l Timeline) timelineStore {
 type contents struct {
 	pieces []Piece // sorted by sortPieces
 	begin  int64   // the time of the earliest marker, or 0 if there is none
+	signed int64   // the time of the latest marker of a host, or 0
 	files  []File  // all that are not pieces
+
+	hasEnd    bool  // the listing has the endMarker
+	truncated error // set if it lacks that marker, although the store has it
 }
 
-func (s timelineStore) contents(ctx context.Context) (c contents, err error) {
+// contents lists the timeline, and checks that the listing is complete.
+func (s timelineStore) contents(ctx context.Context) (contents, error) {
+	c, err := s.list(ctx)
+	if err != nil || c.hasEnd {
+		return c, err
+	}
+	text, err := s.readMarker(ctx, endMarker)
+	if errors.Is(err, fs.ErrNotExist) || isRefused(err) { // S3 may refuse to say that a file is missing
+		return c, nil
+	} else if err != nil {
+		return c, err
+	}
+	if c, err = s.list(ctx); err == nil && !c.hasEnd { // it may have been written since the first listing
+		begin, _ := strconv.ParseInt(text, 10, 64) // 0 is unknown
+		c.begin = cmp.Or(c.begin, begin)
+		c.truncated = fmt.Errorf("the listing of %s ends early, as some S3 services' do after many delete markers", s.Location(""))
+	}
+	return c, err
+}
+
+func (s timelineStore) list(ctx context.Context) (c contents, err error) {
 	files, err := s.List(ctx)
 	if err != nil {
 		return c, fmt.Errorf("list %s: %w", s.Location(""), err)
@@ -51,7 +86,9 @@ func (s timelineStore) contents(ctx context.Context) (c contents, err error) {
 			continue
 		}
 		c.files = append(c.files, f)
-		if ms := beginTime(f.Name); ms > 0 && (c.begin == 0 || ms < c.begin) {
+		c.hasEnd = c.hasEnd || f.Name == endMarker
+		c.signed = max(c.signed, markerTime(f.Name, hostSuffix))
+		if ms := markerTime(f.Name, beginSuffix); ms > 0 && (c.begin == 0 || ms < c.begin) {
 			c.begin = ms
 		}
 	}
@@ -59,14 +96,27 @@ func (s timelineStore) contents(ctx context.Context) (c contents, err error) {
 	return c, nil
 }
 
-// beginTime returns the time in a marker's name, or 0 for any other name.
-func beginTime(name string) int64 {
-	digits, ok := strings.CutSuffix(name, beginSuffix)
+// markerTime returns the time in the name of a marker with the given suffix, or 0 for any other name.
+func markerTime(name, suffix string) int64 {
+	digits, ok := strings.CutSuffix(name, suffix)
 	ms, err := strconv.ParseInt(digits, 10, 64)
 	if !ok || err != nil {
 		return 0
 	}
 	return ms
+}
+
+func (s timelineStore) readMarker(ctx context.Context, name string) (string, error) {
+	var text []byte
+	r, _, err := s.Open(ctx, name)
+	if err == nil {
+		defer r.Close()
+		text, err = io.ReadAll(io.LimitReader(r, markerBytesMax))
+	}
+	if err != nil {
+		return "", fmt.Errorf("read %s: %w", s.Location(name), err)
+	}
+	return strings.TrimSpace(string(text)), nil
 }
 
 func (s timelineStore) put(ctx context.Context, name string, content []byte) error {
@@ -76,8 +126,19 @@ func (s timelineStore) put(ctx context.Context, name string, content []byte) err
 	return nil
 }
 
-func (s timelineStore) markBegin(ctx context.Context, ms int64) error {
-	return s.put(ctx, fmt.Sprint(ms, beginSuffix), []byte(s.Cluster+"\n"))
+// mark writes the markers of the beginning and the end, if a listing lacks them.
+func (s timelineStore) mark(ctx context.Context, listed contents, begin int64) (err error) {
+	if listed.begin == 0 {
+		err = s.put(ctx, fmt.Sprint(begin, beginSuffix), []byte(s.Cluster+"\n"))
+	}
+	if err == nil && !listed.hasEnd {
+		err = s.put(ctx, endMarker, fmt.Appendln(nil, begin))
+	}
+	return err
+}
+
+func (s timelineStore) sign(ctx context.Context, ms int64, uploader string) error {
+	return s.put(ctx, fmt.Sprint(ms, hostSuffix), []byte(uploader+"\n"))
 }
 
 // sum depends on the cluster, so that a piece which was copied from another cluster's log is corrupt.
@@ -167,3 +228,10 @@ func (s timelineStore) readAll(ctx context.Context, pieces []Piece, parallel int
 }
 
 func isDamage(err error) bool { return errors.Is(err, persist.ErrDamage) }
+
+// isRefused reports whether the store has responded that it won't hand out a file, as for an archived one.
+// Unlike an outage, that does not pass. Both a directory and a bucket respond with fs.ErrPermission.
+func isRefused(err error) bool { return errors.Is(err, fs.ErrPermission) }
+
+// isLost reports whether a file is of no use to a restore.
+func isLost(err error) bool { return isDamage(err) || isRefused(err) }

@@ -34,7 +34,7 @@ func (m *mountPoint) RememberedVolume() (string, error) { return m.remembered, n
 func (m *mountPoint) RememberVolume(volume string)      { m.remembered = volume }
 
 func (m *mountPoint) restart() {
-	guarded := guardVolume(Dir(m.dir), m, slog.New(slog.DiscardHandler)).(guardedDir)
+	guarded := GuardVolume(Dir(m.dir), m, slog.New(slog.DiscardHandler)).(guardedDir)
 	guarded.volume.device = func(fs.FileInfo) uint64 { return m.device }
 	m.store = guarded
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/syncsh/syncsh/internal/server/backup"
 	"github.com/syncsh/syncsh/internal/server/backup/backuptest"
 	"github.com/syncsh/syncsh/internal/server/node"
+	"github.com/syncsh/syncsh/internal/server/service"
 	"github.com/syncsh/syncsh/internal/test/cluster"
 	"github.com/syncsh/syncsh/internal/test/memnet"
 )
@@ -41,8 +42,8 @@ func TestRestoreAfterTheUploaderHasDiverged(t *testing.T) {
 		defer schedules.Wait()
 		defer cancel()
 		for _, n := range nodes.Nodes {
-			s := &backup.Schedule{Store: store, Every: 24 * time.Hour, Keep: 24, Delay: backup.DefaultDelay, Log: slog.New(slog.DiscardHandler)}
-			schedules.Go(func() { s.Run(ctx, n) })
+			cfg := backup.Config{Store: store, Every: 24 * time.Hour, Keep: backup.Keep{Newest: 24}, Delay: backup.DefaultDelay, Log: slog.New(slog.DiscardHandler)}
+			schedules.Go(func() { service.RunBackups(ctx, n, cfg) })
 		}
 		add := func(text string) {
 			if _, err := c.Call(ctx, "notes", "add", text); err != nil {

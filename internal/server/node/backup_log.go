@@ -12,7 +12,7 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// This file is the node's API for the uploads of the log; see backup.Shipper.
+// This file is the node's API for the uploads of the log; see backup.Coordinator.
 
 // silentLeaderTicks is how long a follower must have heard nothing before it stands in for the leader's uploads.
 // An election takes too long, since the leader may have died with a second of calls.

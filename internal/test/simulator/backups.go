@@ -30,17 +30,24 @@ type backupPlan struct {
 	RequestMax    time.Duration // longest latency in each direction
 	RequestFaults float64       // probability that a request fails, and also that its reply is lost
 	OutageEvery   time.Duration // mean interval between outages; 0 means never
+	Spoiler       spoiler       // "" if there is none
 }
 
 // backups is a world's backup destination, with its model.
 type backups struct {
-	w         *world
-	rng       *rand.Rand // separate, so that a destination changes no other choice of the seed
-	store     backuptest.Memory
-	uploaders []*uploader
+	w       *world
+	rng     *rand.Rand // separate, so that a destination changes no other choice of the seed
+	store   backuptest.Memory
+	runners []*runner
+	sent    []*storedBackup
 
 	downUntil, hungUntil time.Duration
-	dueAt                time.Duration // of the next scheduled backup
+	lockedUntil          time.Duration // the store refuses deletions
+	undecidedUntil       time.Duration // the members report that the voters' states differ
+
+	isSpoiled    bool              // a spoiler has struck, so the checks of a single timeline no longer apply
+	listedBefore map[string]string // for a subdirectory, the first name that its listings leave out
+	archived     map[string]bool   // the locations of the files that the store refuses to hand out
 
 	logged     [][2]uint64 // the ranges (after, last] that the pieces cover, in order
 	expired    uint64      // the log up to this index may be deleted
@@ -53,7 +60,7 @@ func (w *world) drawBackups() {
 	if r.IntN(2) != 0 || w.profile.wide() {
 		return
 	}
-	w.backups = &backups{w: w, rng: r, store: backuptest.NewMemory()}
+	w.backups = &backups{w: w, rng: r, store: backuptest.NewMemory(), listedBefore: map[string]string{}, archived: map[string]bool{}}
 	w.profile.backupPlan = backupPlan{
 		Delay:        pick[time.Duration](r, 100, 300, 1000) * time.Millisecond,
 		BackupEvery:  pick[time.Duration](r, 2, 4, 15) * time.Second,
@@ -65,8 +72,10 @@ func (w *world) drawBackups() {
 
 		RequestMax:    pick[time.Duration](r, 1, 20, 100) * time.Millisecond,
 		RequestFaults: pick(r, 0, 0.01, 0.05),
-		OutageEvery:   pick[time.Duration](r, 0, 0, 8) * time.Second,
+		OutageEvery:   pick[time.Duration](r, 0, 4, 8) * time.Second,
+		Spoiler:       pick(r, "", "", "", copiedNode, shortListing, refusedReads),
 	}
+	w.backups.injectSpoilers()
 	w.backups.injectOutages()
 	w.backups.verifyRegularly()
 }
@@ -87,26 +96,27 @@ func (b *backups) injectOutages() {
 		return
 	}
 	w.After(b.between(0, 2*w.profile.OutageEvery), func() {
-		until := pick(b.rng, &b.downUntil, &b.hungUntil)
+		until := pick(b.rng, &b.downUntil, &b.hungUntil, &b.lockedUntil, &b.undecidedUntil)
 		*until = w.Now + b.between(100*time.Millisecond, 4*time.Second)
-		w.log("the destination fails until %.3f, and hangs until %.3f", b.downUntil.Seconds(), b.hungUntil.Seconds())
+		w.log("the destination fails until %.3f, hangs until %.3f and is locked until %.3f; the state is undecided until %.3f",
+			b.downUntil.Seconds(), b.hungUntil.Seconds(), b.lockedUntil.Seconds(), b.undecidedUntil.Seconds())
 		b.injectOutages()
 	})
 }
 
 func (b *backups) verifyRegularly() {
 	b.w.After(2*time.Second, func() {
-		if b.w.faults {
+		if b.w.faults && !b.isSpoiled {
 			b.verify()
 			b.verifyRegularly()
 		}
 	})
 }
 
-// end releases the uploaders' coroutines.
+// end releases the runners' coroutines.
 func (b *backups) end() {
-	for _, u := range b.uploaders {
-		u.end()
+	for _, r := range b.runners {
+		r.end()
 	}
 }
 
@@ -124,21 +134,11 @@ func (b *backups) archive() *backup.Archive {
 	return l.Only()
 }
 
-// expiredBy returns the backups that a new one displaces.
-func (b *backups) expiredBy(name backup.Name) (files []string) {
-	for _, old := range b.archive().Backups {
-		if old.Index <= name.Index && old.File != name.String() {
-			files = append(files, old.File)
-		}
-	}
-	return files[:max(len(files)+1-b.w.profile.BackupKeep, 0)]
-}
-
 // change applies a request to the destination, and checks that no entry has left it before its time.
-func (b *backups) change(m *member, verb, name string, do func() error) error {
+func (b *backups) change(r *runner, verb, name string, do func() error) error {
 	w := b.w
-	w.log("%v %s %s", m, verb, name)
-	if err := do(); err != nil {
+	w.log("%s %s %s", r.name, verb, name)
+	if err := do(); err != nil || b.isSpoiled {
 		return err
 	}
 	a := b.archive()
@@ -157,7 +157,7 @@ func (b *backups) change(m *member, verb, name string, do func() error) error {
 	for _, was := range b.logged {
 		after := max(was[0], b.expired)
 		if after < was[1] && !slices.ContainsFunc(logged, func(r [2]uint64) bool { return r[0] <= after && was[1] <= r[1] }) {
-			w.fail(backupKept, "%v %s %s, and the log then has %v instead of %v; it has expired only up to index %d", m, verb, name, logged, b.logged, b.expired)
+			w.fail(backupKept, "%s %s %s, and the log then has %v instead of %v; it has expired only up to index %d", r.name, verb, name, logged, b.logged, b.expired)
 		}
 	}
 	b.logged = logged
@@ -185,7 +185,7 @@ func (b *backups) listLog() (ranges [][2]uint64) {
 }
 
 func (b *backups) checkStatus(m *member, s wire.BackupLogStatus) {
-	if s.Index > b.restorable {
+	if s.Index > b.restorable && !b.isSpoiled {
 		b.w.fail(backupIsTrue, "%v reports that index %d can be restored, but the highest so far is %d", m, s.Index, b.restorable)
 	}
 }
@@ -245,8 +245,12 @@ func (w *world) backupsCatchUp() {
 	if b == nil {
 		return
 	}
-	for _, span := range b.verify() { // as the faults have left it
-		b.restore(span)
+	lacks, limit := b.lacksAfterSpoiler, spoilerNoticeTime+catchUpTime
+	if !b.isSpoiled {
+		lacks, limit = b.lacks, catchUpTime
+		for _, span := range b.verify() { // as the faults have left it
+			b.restore(span)
+		}
 	}
 	var changed uint64
 	for _, m := range w.members {
@@ -254,8 +258,8 @@ func (w *world) backupsCatchUp() {
 			changed = max(changed, m.uploader.changed)
 		}
 	}
-	for end := w.Now + catchUpTime; ; w.runUntil(w.Now + time.Second) {
-		why := b.lacks(changed)
+	for end := w.Now + limit; ; w.runUntil(w.Now + time.Second) {
+		why := lacks(changed)
 		if why == "" {
 			break
 		}
@@ -263,8 +267,10 @@ func (w *world) backupsCatchUp() {
 			w.fail(backupCatchesUp, "%s", why)
 		}
 	}
-	spans := b.verify()
-	b.restore(spans[len(spans)-1])
+	if !b.isSpoiled {
+		spans := b.verify()
+		b.restore(spans[len(spans)-1])
+	}
 }
 
 // lacks says why the destination is not yet complete up to an index, or returns "".

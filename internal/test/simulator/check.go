@@ -31,7 +31,7 @@ const (
 	diskTruth        check = "damage is refused, nothing invented"
 	oldFilesGo       check = "old files expire on an idle cluster"
 	backupIsTrue     check = "every restorable point has the cluster's state"
-	backupKept       check = "no entry leaves the destination before it expires"
+	backupKept       check = "nothing leaves the destination before it expires"
 	backupCatchesUp  check = "the destination catches up after healing"
 	startsAgain      check = "a member starts again"
 	agreesAfterHeal  check = "leader and agreement after healing"

@@ -1,9 +1,11 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
+	"io/fs"
 	"slices"
 	"time"
 
@@ -24,13 +26,13 @@ var (
 // that makes it. It may fail, hang, lose its reply, or take effect long after the task has given up on it.
 type remote struct {
 	store backup.Store
-	u     *uploader
+	u     *runner
 }
 
 // request calls do at the time at which the request takes effect, if it does. That may be after the
 // process has ended.
 func (r remote) request(do func() error) error {
-	b, w := r.u.backups, r.u.m.w
+	b, w := r.u.backups, r.u.backups.w
 	if r.u.ended {
 		return errEnded
 	}
@@ -62,7 +64,7 @@ func (r remote) List(ctx context.Context) ([]backup.File, error) {
 	before, _ := r.store.List(ctx)
 	var files []backup.File
 	err := r.request(func() (err error) {
-		files, err = r.store.List(ctx)
+		files, err = shortened{r.store, r.u.backups}.List(ctx)
 		return err
 	})
 	if err != nil {
@@ -75,18 +77,31 @@ func (r remote) List(ctx context.Context) ([]backup.File, error) {
 }
 
 func (r remote) Put(ctx context.Context, name string, content *io.SectionReader) error {
+	r.u.backups.noteSent(r.u, name)
+	data, err := io.ReadAll(content) // the request may outlive the file
+	if err != nil {
+		return err
+	}
+	content = io.NewSectionReader(bytes.NewReader(data), 0, int64(len(data)))
 	return r.request(func() error {
-		return r.u.backups.change(r.u.m, "stores", name, func() error { return r.store.Put(ctx, name, content) })
+		return r.u.backups.change(r.u, "stores", name, func() error { return r.store.Put(ctx, name, content) })
 	})
 }
 
 func (r remote) Open(ctx context.Context, name string) (io.ReadCloser, int64, error) {
+	b := r.u.backups
 	var body io.ReadCloser
 	var size int64
 	err := r.request(func() (err error) {
-		body, size, err = r.store.Open(ctx, name)
+		if body, size, err = r.store.Open(ctx, name); err == nil && b.archived[r.Location(name)] {
+			b.w.stats.RefusedReads++
+			return fs.ErrPermission
+		}
 		return err
 	})
+	if err == nil {
+		b.noteRead(r.u, name)
+	}
 	return body, size, err
 }
 
@@ -96,8 +111,14 @@ func (r remote) ListedSize(ctx context.Context, name string) (int64, error) {
 }
 
 func (r remote) Delete(ctx context.Context, name string) error {
+	b := r.u.backups
+	b.checkDeletion(r.u, name)
 	return r.request(func() error {
-		return r.u.backups.change(r.u.m, "deletes", name, func() error { return r.store.Delete(ctx, name) })
+		if b.w.faults && b.w.Now < b.lockedUntil {
+			b.w.stats.RefusedDeletions++
+			return fs.ErrPermission
+		}
+		return b.change(r.u, "deletes", name, func() error { return r.store.Delete(ctx, name) })
 	})
 }
 

@@ -37,7 +37,7 @@
 // porcupine. The counters in stats.go show that rare states were reached. links.go and
 // wide.go implement wide-area worlds. restarts.go and newcomer.go add gossip and bootstrap, for
 // members that restart without data. backups.go checks the backup destination of
-// destination.go, to which uploader.go writes. mutants.go runs mutation tests.
+// destination.go, to which uploader.go writes, and backups_spoiled.go has its lasting faults. mutants.go runs mutation tests.
 package main
 
 import (

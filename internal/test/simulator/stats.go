@@ -84,11 +84,16 @@ type stats struct {
 	Withheld         int `done:"bootstraps withheld because a member might be running"`
 	Remedies         int `done:"clusters without voters ended as their status advises"`
 	Backups          int `done:"backups uploaded"`
+	ExpiredBackups   int `done:"expired backups deleted"`
 	DeletedPieces    int `done:"pieces of the log merged or pruned"`
 	HistoryReads     int `done:"backlogs sought on a member's disk"`
 	BackupGaps       int `done:"gaps in the destination reported"`
 	RestoredPoints   int `done:"points restored from the destination and checked"`
 	Events           int `done:"events"`
+	NodeCopies       int `injected:"copies of a node that used the destination"`
+	ShortListings    int `injected:"logs whose listings ended early"`
+	RefusedReads     int `injected:"reads that the destination refused"`
+	RefusedDeletions int `injected:"deletions that the destination refused"`
 	Dropped          int `injected:"messages lost"`
 	Doubled          int `injected:"messages doubled"`
 	Slow             int `injected:"messages delayed for long (and so reordered)"`

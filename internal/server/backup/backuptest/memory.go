@@ -74,8 +74,13 @@ func (m Memory) Open(_ context.Context, name string) (io.ReadCloser, int64, erro
 	if !ok {
 		return nil, 0, fs.ErrNotExist
 	}
-	return io.NopCloser(bytes.NewReader(b)), int64(len(b)), nil
+	return file{bytes.NewReader(b)}, int64(len(b)), nil
 }
+
+// A file can be read at any offset, like that of a directory.
+type file struct{ *bytes.Reader }
+
+func (file) Close() error { return nil }
 
 func (m Memory) ListedSize(ctx context.Context, name string) (int64, error) {
 	_, size, err := m.Open(ctx, name)

@@ -27,7 +27,12 @@ const accessKey, secretKey, region = "test", "test-secret", "us-east-1"
 // Start runs a server until the test ends, or skips the test if the weed binary is not
 // installed. It returns NAME=VALUE environment variables that set the endpoint and
 // credentials explicitly, so that a client contacts no other host.
-func Start(t testing.TB) (env []string) {
+func Start(t testing.TB) (env []string) { return start(t, false) }
+
+// StartVersioned is like Start, but the bucket keeps the versions of its objects, and a marker for each deletion.
+func StartVersioned(t testing.TB) (env []string) { return start(t, true) }
+
+func start(t testing.TB, versioned bool) (env []string) {
 	t.Helper()
 	effort.Integration(t)
 	if _, err := exec.LookPath("weed"); err != nil {
@@ -68,7 +73,7 @@ func Start(t testing.TB) (env []string) {
 		<-done
 	}
 	t.Cleanup(stop)
-	if err := awaitBucket(running, addrs[0]); err != nil {
+	if err := awaitBucket(running, addrs[0], versioned); err != nil {
 		stop()
 		t.Fatalf("SeaweedFS did not start: %v\n%s", err, log.String())
 	}
@@ -84,13 +89,16 @@ func environment(endpoint string) []string {
 }
 
 // awaitBucket creates the bucket as soon as the server responds.
-func awaitBucket(ctx context.Context, addr string) error {
+func awaitBucket(ctx context.Context, addr string, versioned bool) error {
 	client, err := minio.New(addr, &minio.Options{Creds: credentials.NewStaticV4(accessKey, secretKey, ""), Region: region, MaxRetries: 1})
 	if err != nil {
 		return err
 	}
 	for {
-		if err = client.MakeBucket(ctx, Bucket, minio.MakeBucketOptions{}); err == nil || ctx.Err() != nil {
+		err = client.MakeBucket(ctx, Bucket, minio.MakeBucketOptions{})
+		if err == nil && versioned {
+			return client.EnableVersioning(ctx, Bucket)
+		} else if err == nil || ctx.Err() != nil {
 			return err
 		}
 		time.Sleep(100 * time.Millisecond)

@@ -17,11 +17,16 @@ import (
 	"github.com/syncsh/syncsh/internal/server/backup/backuptest"
 	"github.com/syncsh/syncsh/internal/server/node"
 	"github.com/syncsh/syncsh/internal/server/piece"
+	"github.com/syncsh/syncsh/internal/server/service"
 	"github.com/syncsh/syncsh/internal/test/cluster"
 	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/internal/test/memnet"
 	"github.com/syncsh/syncsh/persist"
 )
+
+func init() {
+	backup.HostOf = func(n *node.Node) backup.Host { return service.BackupHost{Node: n} }
+}
 
 // slowStore takes 30 ms for each upload and listing. While it is hung, those never end.
 type slowStore struct {
@@ -82,9 +87,9 @@ func startShippingCluster(t *testing.T, size int) *shippingCluster {
 func (c *shippingCluster) schedule(delay time.Duration, nodes ...int) {
 	for _, i := range nodes {
 		ctx, cancel := context.WithCancel(c.Context())
-		s := &backup.Schedule{Store: slowStore{c.store, &c.hung[i]}, Every: time.Hour, Keep: 2, Delay: delay, Log: slog.New(slog.DiscardHandler)}
+		cfg := backup.Config{Store: slowStore{c.store, &c.hung[i]}, Every: time.Hour, Keep: backup.Keep{Newest: 2}, Delay: delay, Log: slog.New(slog.DiscardHandler)}
 		var running sync.WaitGroup
-		running.Go(func() { s.Run(ctx, c.Nodes[i]) })
+		running.Go(func() { service.RunBackups(ctx, c.Nodes[i], cfg) })
 		c.stop[i] = func() { cancel(); running.Wait() }
 		c.Cleanup(c.stop[i])
 	}
@@ -201,7 +206,8 @@ func TestStoppingNodeUploadsItsLastCalls(t *testing.T) {
 	})
 }
 
-func TestIdleClusterMakesNoRequestWithinAnInterval(t *testing.T) {
+// Within an interval, only the leader makes requests: two listings a minute, which would show a copy of the cluster.
+func TestIdleClusterOnlyLooksForCopies(t *testing.T) {
 	effort.Long(t)
 	memnet.Test(t, func(t *testing.T) {
 		c := startShippingCluster(t, 3)
@@ -209,8 +215,8 @@ func TestIdleClusterMakesNoRequestWithinAnInterval(t *testing.T) {
 		c.set("the last call")
 		time.Sleep(65 * time.Second)
 		before := c.store.Requests()
-		time.Sleep(65 * time.Second)
-		if n := c.store.Requests() - before; n > 0 {
+		time.Sleep(2 * time.Minute)
+		if n := c.store.Requests() - before; n != 4 {
 			t.Errorf("%d requests", n)
 		}
 	})

@@ -15,6 +15,7 @@ import (
 	"github.com/syncsh/syncsh/internal/server/backup"
 	"github.com/syncsh/syncsh/internal/server/backup/backuptest"
 	"github.com/syncsh/syncsh/internal/server/piece"
+	"github.com/syncsh/syncsh/internal/wire"
 	"github.com/syncsh/syncsh/persist"
 	"github.com/syncsh/syncsh/raft"
 )
@@ -24,7 +25,8 @@ const shipCluster = "00112233445566778899aabbccddeeff"
 // hookedStore calls a function before each request, which may make it fail. size is that of a Put.
 type hookedStore struct {
 	backup.Store
-	hook *func(op, name string, size int64) error
+	hook  *func(op, name string, size int64) error
+	hides *func(location string) bool // selects the files that a listing leaves out
 }
 
 func (s hookedStore) before(op, name string, size int64) error {
@@ -38,7 +40,15 @@ func (s hookedStore) List(ctx context.Context) ([]backup.File, error) {
 	if err := s.before("list", "", 0); err != nil {
 		return nil, err
 	}
-	return s.Store.List(ctx)
+	files, err := s.Store.List(ctx)
+	return slices.DeleteFunc(files, func(f backup.File) bool { return *s.hides != nil && (*s.hides)(s.Location(f.Name)) }), err
+}
+
+func (s hookedStore) Open(ctx context.Context, name string) (io.ReadCloser, int64, error) {
+	if err := s.before("open", s.Location(name), 0); err != nil {
+		return nil, 0, err
+	}
+	return s.Store.Open(ctx, name)
 }
 
 func (s hookedStore) Put(ctx context.Context, name string, content *io.SectionReader) error {
@@ -55,16 +65,21 @@ func (s hookedStore) Delete(ctx context.Context, name string) error {
 	return s.Store.Delete(ctx, name)
 }
 
-func (s hookedStore) Sub(name string) backup.Store { return hookedStore{s.Store.Sub(name), s.hook} }
+func (s hookedStore) Sub(name string) backup.Store {
+	return hookedStore{s.Store.Sub(name), s.hook, s.hides}
+}
 
-// testHost is a leader with a Shipper, whose clock and log the test controls. Each entry has one index.
+// testHost is a leader with a Coordinator, whose clock and log the test controls. Each entry has one index.
 type testHost struct {
 	*testing.T
-	shipper *backup.Shipper
-	store   backuptest.Memory
-	hook    func(op, name string, size int64) error
-	report  backup.Report
+	backup.Host // nil: the test plays the part of the tasks that need the other methods
+	coordinator *backup.Coordinator
+	store       backuptest.Memory
+	hook        func(op, name string, size int64) error
+	hides       func(location string) bool
+	report      backup.Report
 
+	name    string
 	now     time.Time
 	leader  raft.ID
 	term    raft.Term
@@ -78,7 +93,7 @@ type testHost struct {
 
 // newTestHost returns a host with a history, and a backup at index 1.
 func newTestHost(t *testing.T) *testHost {
-	h := &testHost{T: t, store: backuptest.NewMemory(), now: time.Date(2027, 1, 5, 12, 0, 0, 0, time.UTC), leader: 1, term: 1, disk: persist.NewMemFS()}
+	h := &testHost{T: t, name: "original", store: backuptest.NewMemory(), now: time.Date(2027, 1, 5, 12, 0, 0, 0, time.UTC), leader: 1, term: 1, disk: persist.NewMemFS()}
 	var err error
 	h.dir, err = persist.Open("data", persist.Options{FS: h.disk, SegmentBytes: 1 << 20})
 	h.check(err)
@@ -92,16 +107,18 @@ func newTestHost(t *testing.T) *testHost {
 	return h
 }
 
-// restart replaces the shipper and the buffer.
+// restart replaces the coordinator and the buffer.
 func (h *testHost) restart() {
 	h.recent = piece.NewBuffer(16 << 10)
 	h.recent.Note(raft.Entry{}, raft.Index(h.index), [16]byte{})
-	h.shipper = &backup.Shipper{Store: hookedStore{h.store, &h.hook}, Host: h, Log: slog.New(slog.DiscardHandler), Delay: time.Second, WorkBytes: 1 << 20}
+	h.coordinator = backup.NewCoordinator(backup.Config{
+		Store: hookedStore{h.store, &h.hook, &h.hides}, Every: time.Hour, Delay: time.Second, Log: slog.New(slog.DiscardHandler), WorkBytes: 1 << 20, Uploader: h.name,
+	}, h)
 }
 
 // clone returns another node with the same state and destination, but no history.
 func (h *testHost) clone() *testHost {
-	other := &testHost{T: h.T, store: h.store, now: h.now, leader: h.leader, term: h.term, index: h.index, changed: h.changed}
+	other := &testHost{T: h.T, name: "clone", store: h.store, now: h.now, leader: h.leader, term: h.term, index: h.index, changed: h.changed}
 	other.restart()
 	return other
 }
@@ -121,6 +138,10 @@ func (h *testHost) ChangedAt() uint64       { return h.changed }
 func (h *testHost) Recent() *piece.Buffer   { return h.recent }
 func (h *testHost) BackupGap(text string)   { h.alarms = append(h.alarms, "gap: "+text) }
 func (h *testHost) BackupCorrupt(err error) { h.alarms = append(h.alarms, "corrupt: "+err.Error()) }
+
+func (h *testHost) ReportBackup(wire.BackupStatus) {}
+
+func (h *testHost) DigestAt(context.Context, uint64) (*[16]byte, error) { return nil, nil }
 
 func (h *testHost) CurrentIndex(context.Context) (uint64, error) { return h.index, nil }
 
@@ -155,16 +176,16 @@ func (h *testHost) apply(bytes int) {
 	h.recent.Note(e, e.Index, [16]byte{1})
 }
 
-// run lets time pass, and does what the shipper asks for.
+// run lets time pass, and does what the coordinator asks for.
 func (h *testHost) run(d time.Duration) {
 	for end := h.now.Add(d); ; h.now = h.now.Add(backup.WatchEvery) {
-		if h.shipper.Watch().Upload {
-			h.shipper.Upload(h.Context())
+		if h.coordinator.Watch().Upload {
+			h.coordinator.Upload(h.Context())
 		}
-		if h.shipper.Watch().Tidy {
-			h.shipper.Tidy(h.Context())
+		if h.coordinator.Watch().Tidy {
+			h.coordinator.Tidy(h.Context())
 		}
-		h.report = h.shipper.Watch()
+		h.report = h.coordinator.Watch()
 		if !h.now.Before(end) {
 			return
 		}
@@ -181,13 +202,9 @@ func (h *testHost) calls(n, bytes int) {
 
 // tryBackUp stores a file that stands for a backup of the current state.
 func (h *testHost) tryBackUp(bytes int) (string, error) {
-	taken, _ := h.shipper.BackupTime(h.now)
-	name := backup.Name{Time: taken, Cluster: shipCluster, Index: h.index}.String()
+	name := h.coordinator.NameBackup(h.index)
 	file := io.NewSectionReader(strings.NewReader(strings.Repeat("x", bytes)), 0, int64(bytes))
-	err := h.shipper.UploadBackup(h.Context(), h.index, file, func() error { return h.shipper.Store.Put(h.Context(), name, file) })
-	files, _ := h.store.List(h.Context())
-	h.shipper.Listed(files)
-	return name, err
+	return name.String(), h.coordinator.StoreBackup(h.Context(), name, func() error { return h.coordinator.Store.Put(h.Context(), name.String(), file) })
 }
 
 func (h *testHost) backUp() {
@@ -200,8 +217,10 @@ func (h *testHost) backUp() {
 func (h *testHost) expireOldestBackup() {
 	files, _ := h.store.List(h.Context())
 	name := files[slices.IndexFunc(files, func(f backup.File) bool { return strings.HasSuffix(f.Name, backup.Suffix) })].Name
-	h.check(h.store.Delete(h.Context(), name))
-	h.shipper.Deleted(name)
+	hook := h.hook
+	h.hook = nil
+	h.check(h.coordinator.DeleteBackup(h.Context(), name))
+	h.hook = hook
 }
 
 func (h *testHost) timeline(number int) backup.Store {

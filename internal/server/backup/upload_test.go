@@ -32,21 +32,22 @@ func TestOnePiecePerDelay(t *testing.T) {
 	}
 }
 
-// Housekeeping causes no request. A node that stops uploads it all the same.
-func TestIdleShipperMakesNoRequest(t *testing.T) {
+// Housekeeping causes no upload, so an idle node only lists the destination and its log once a minute. A node that
+// stops uploads it all the same.
+func TestIdleNodeOnlyLooksForCopies(t *testing.T) {
 	h := newTestHost(t)
 	h.calls(2, 10)
 	before := h.store.Requests()
 	h.apply(0)
 	h.changed--
 	h.run(5 * time.Minute)
-	if n := h.store.Requests() - before; n != 0 {
-		t.Errorf("%d requests", n)
+	if n := h.store.Requests() - before; n != 10 {
+		t.Errorf("%d requests in five minutes, want 10", n)
 	}
 	if base, _ := h.recent.Range(); base != 3 {
 		t.Errorf("the buffer has the entries after %d, want only the one that is not uploaded", base)
 	}
-	h.check(h.shipper.Finish(t.Context()))
+	h.check(h.coordinator.Finish(t.Context()))
 	h.expect("2-4")
 }
 
@@ -111,15 +112,15 @@ func TestGapIsReportedAndFilledByAFollower(t *testing.T) {
 	leader.calls(2, 10)
 	leader.expect("2-3 11-12", "gap: the calls from index 4 to 10 did not reach")
 	status := leader.report.Status
-	if !leader.report.Backup || status.Index != 1 || !slices.Equal(status.Gaps, [][2]uint64{{3, 10}}) || status.ExposureSeconds == 0 {
+	if !leader.coordinator.NeedsBackup() || status.Index != 1 || !slices.Equal(status.Gaps, [][2]uint64{{3, 10}}) || status.ExposureSeconds == 0 {
 		t.Fatalf("the report is %+v", leader.report)
 	}
 
-	follower.shipper.Heard(false, &status)
+	follower.coordinator.Heard(false, &status)
 	follower.run(0)
 	leader.backUp()
 	leader.expect("2-12")
-	if r := leader.report; r.Backup || r.Status.Index != 12 || r.Status.Gaps != nil {
+	if r := leader.report; leader.coordinator.NeedsBackup() || r.Status.Index != 12 || r.Status.Gaps != nil {
 		t.Errorf("afterwards, the report is %+v", r)
 	}
 }
@@ -143,7 +144,7 @@ func TestLeaderlessNodeOnlyAppends(t *testing.T) {
 	behind := h.clone()
 	behind.index = 2
 	behind.restart()
-	behind.shipper.Heard(false, &wire.BackupLogStatus{Index: 1})
+	behind.coordinator.Heard(false, &wire.BackupLogStatus{Index: 1})
 	behind.run(time.Second)
 	before := h.store.Requests()
 	behind.run(time.Minute)
@@ -167,7 +168,7 @@ func TestRevertedClusterBeginsANewTimeline(t *testing.T) {
 				reverted.apply(10)
 			}
 			reverted.run(0)
-			if !reverted.report.Backup || len(reverted.alarms) != 1 || !strings.Contains(reverted.alarms[0], "calls that this cluster has lost") {
+			if !reverted.coordinator.NeedsBackup() || len(reverted.alarms) != 1 || !strings.Contains(reverted.alarms[0], "calls that this cluster has lost") {
 				t.Fatalf("the report is %+v, with the alarms %q", reverted.report, reverted.alarms)
 			}
 			reverted.backUp()

@@ -2,8 +2,40 @@ package backup
 
 import "time"
 
-// samplesMax bounds the memory of an exposure during a long outage.
-const samplesMax = 2048
+const (
+	// samplesMax bounds the memory of an exposure during a long outage.
+	samplesMax = 2048
+	// behindAfter is the exposure, beyond the delay, that raises the alarm backup_behind.
+	behindAfter = 15 * time.Second
+	// takeoverGrace delays that alarm on a node that has just taken over, and doesn't know the exposure yet.
+	takeoverGrace = 5 * time.Second
+)
+
+// updateExposure returns the age of the cluster's oldest change that can't be restored yet. Any entry that this node
+// has yet to apply may be such a change. c.mu is held.
+func (c *Coordinator) updateExposure(now time.Time) time.Duration {
+	applied := c.applied() // first, so that changed covers it
+	changed, safe := c.Host.ChangedAt(), c.safe
+	if changed <= safe { // the rest is housekeeping
+		safe = max(safe, applied)
+	}
+	if c.committed > applied {
+		changed = max(changed, c.committed)
+	}
+	return c.exposure.update(now, changed, safe)
+}
+
+func (c *Coordinator) whyBehind() string {
+	switch {
+	case c.failure != nil:
+		return c.failure.Error()
+	case c.at != nil && !c.at.isContiguous():
+		return "they need a new backup, which has not finished"
+	case c.committed > c.applied():
+		return "this node is behind the cluster"
+	}
+	return "the uploads are slow, or hang"
+}
 
 // An exposure tracks the age of the oldest change that can't be restored yet.
 type exposure struct {

@@ -1,0 +1,135 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/zeebo/xxh3"
+
+	"github.com/syncsh/syncsh/persist"
+	"github.com/syncsh/syncsh/raft"
+)
+
+// The last backup of a day, a week or a month is kept as a copy, whose name says which kind it is. So only a node that
+// has a number for that kind ever deletes it. The copy is made as soon as the period is over, because the next
+// responsible node may lack the number, and would then let the original expire.
+
+// A periodPlan lists the copies of one kind that are to be made and deleted.
+type periodPlan struct{ missing, expired []Name }
+
+// planPeriods considers the cluster's backups up to an index.
+func (s *schedule) planPeriods(v survey, p Period, index uint64) (plan periodPlan) {
+	count := *s.Keep.count(p)
+	if count == 0 {
+		return plan
+	}
+	last := map[time.Time]Name{} // by the start of the period
+	for _, n := range slices.Backward(ranked(v.files, &v.at, index)) {
+		if !slices.Contains(s.uncopyable, n) {
+			n.Period = p
+			last[p.start(n.Time)] = n
+		}
+	}
+	copies := map[time.Time][]Name{}
+	for _, f := range v.files {
+		if n, ok := parseName(f.Name); ok && n.Cluster == v.at.timeline.Cluster && n.Period == p {
+			copies[p.start(n.Time)] = append(copies[p.start(n.Time)], n)
+		}
+	}
+	starts := slices.AppendSeq(slices.Collect(maps.Keys(last)), maps.Keys(copies))
+	starts = slices.DeleteFunc(starts, v.now.Before) // a wrong clock must not use up the number
+	slices.SortFunc(starts, func(a, b time.Time) int { return b.Compare(a) })
+	for i, start := range slices.Compact(starts) {
+		n, hasBackup := last[start]
+		isCopied := slices.ContainsFunc(copies[start], func(copied Name) bool { return !copied.Time.Before(n.Time) })
+		switch {
+		case i >= count:
+			plan.expired = append(plan.expired, copies[start]...)
+		case hasBackup && !isCopied && start.Before(p.start(v.now)):
+			plan.missing = append(plan.missing, n)
+		}
+	}
+	return plan
+}
+
+// keepPeriods makes and deletes the copies. It returns the backups that must stay, because they are still to be copied.
+func (s *schedule) keepPeriods(ctx context.Context, v survey, verified Name) (uncopied []Name, failure error) {
+	s.uncopyable = slices.DeleteFunc(s.uncopyable, func(n Name) bool { return fileOf(v.files, n).Name == "" })
+	for _, p := range periods {
+		for {
+			plan := s.planPeriods(v, p, verified.Index)
+			if len(plan.missing) == 0 {
+				for _, n := range plan.expired {
+					failure = cmp.Or(failure, s.deleteExpired(ctx, n))
+				}
+				break
+			}
+			next := plan.missing[0]
+			s.deleteAbandoned(ctx, v)
+			if err := s.copyBackup(ctx, next); err == nil {
+				v.files = append(slices.Clip(v.files), File{Name: next.String()})
+			} else if isLost(err) && s.isUnfit(ctx, next.source()) { // the backup before it takes its place
+				s.uncopyable = append(s.uncopyable, next.source())
+			} else {
+				for _, n := range plan.missing {
+					uncopied = append(uncopied, n.source())
+				}
+				failure = cmp.Or(failure, fmt.Errorf("keep a %s backup: %w", p, err))
+				break
+			}
+		}
+	}
+	return uncopied, failure
+}
+
+// isUnfit reports whether a backup is corrupt or refused, and raises the alarm if so.
+func (s *schedule) isUnfit(ctx context.Context, n Name) bool {
+	_, err := checkStored(ctx, s.Store, n.String())
+	if isLost(err) {
+		s.Host.BackupCorrupt(err)
+	}
+	return isLost(err)
+}
+
+// copyBackup verifies a backup, and stores it under the name of its copy.
+func (s *schedule) copyBackup(ctx context.Context, copied Name) error {
+	source := copied.source().String()
+	t, err := openTransfer(ctx, s.Store, source)
+	if err != nil {
+		return err
+	}
+	defer t.body.Close()
+	file, isLocal := t.body.(io.ReaderAt)
+	if !isLocal { // an upload reads its content more than once
+		staged, err := os.CreateTemp(s.ScratchDir, persist.ScratchPattern)
+		if err != nil {
+			return err
+		}
+		defer os.Remove(staged.Name())
+		defer staged.Close()
+		if _, err := io.CopyN(staged, t, t.size); err != nil {
+			return fmt.Errorf("download %s: %w", s.Store.Location(source), err)
+		}
+		file = staged
+	}
+	local := transfer{body: io.NopCloser(io.NewSectionReader(file, 0, t.size)), size: t.size}
+	if _, err := local.digest(source, s.Store.Location(source)); err != nil {
+		return err
+	}
+	hash := xxh3.New()
+	if _, err := io.Copy(hash, io.NewSectionReader(file, 0, t.size)); err != nil {
+		return err
+	}
+	meta := raft.SnapshotMeta{Bytes: uint64(t.size), Sum: hash.Sum128().Bytes()}
+	if err := s.uploadMakingRoom(ctx, func() error { return Upload(ctx, s.Store, copied.String(), file, meta) }); err != nil {
+		return err
+	}
+	s.Log.Info("backup kept for its period", "location", s.Store.Location(copied.String()))
+	return nil
+}
