@@ -30,7 +30,8 @@ type RestoreRequest struct {
 // A RestorePoint is a backup file with the state to restore.
 type RestorePoint struct {
 	backupfile.Found
-	Clock int64 // the state's time in Unix milliseconds if it was replayed, and otherwise 0
+	Uploader string // the node that uploaded last, if the state is from a destination that names it
+	Clock    int64  // the state's time in Unix milliseconds if it was replayed, and otherwise 0
 }
 
 // PrepareRestore finds or writes the backup file that a request stands for, and completes o with what only
@@ -90,6 +91,9 @@ func (point *RestorePoint) choose(ctx context.Context, d *backupfile.Destination
 			point.Warn(doubt.Text)
 		}
 	}()
+	if p.archive != nil {
+		point.Uploader = p.archive.Uploader()
+	}
 	if r.At == "" {
 		if err := p.WarnOfIgnored(&point.Found); err != nil {
 			return err
