@@ -25,11 +25,11 @@ func TestSecurityPage(t *testing.T) {
 	}
 }
 
-// TestBackupPage follows docs/BACKUP.md. It restores a backup as three voters, and then recovers
-// from the loss of two of them.
+// TestBackupPage follows docs/BACKUP.md. It goes from the loss of all three nodes to three healthy voters,
+// from a faulty timer to repaired data, and through a recovery from the loss of two voters.
 func TestBackupPage(t *testing.T) {
 	t.Parallel()
-	if steps, nodes := pagetest.RunDocument(t, "docs/BACKUP.md"); !t.Failed() && (steps < 20 || nodes != 5) {
+	if steps, nodes := pagetest.RunDocument(t, "docs/BACKUP.md"); !t.Failed() && (steps < 40 || nodes != 7) {
 		t.Errorf("%d steps and %d nodes: are the blocks not recognised?", steps, nodes)
 	}
 }
