@@ -222,3 +222,32 @@ func TestConsoleResolvesFailedTimers(t *testing.T) {
 	b.confirm("Discard", "nothing was changed")
 	b.checkNoConsoleErrors()
 }
+
+// The next row of an index is listed among the timers. Rows that fail can be retried there, but not discarded.
+func TestConsoleShowsDeadlines(t *testing.T) {
+	requireBrowser(t)
+	t.Parallel()
+	admin, _ := startShop(t)
+	const club = `local Club = object("club", {indexes = {plans = {by_due = {"due", fire = "renew"}}}})
+function Club:init() self.plans = {ann = {due = 1, frozen = true}, bob = {due = 4e9}} end
+---@private
+function Club.replicated:renew(name)
+  assert(not self.plans[name].frozen, "the card is frozen")
+  self.plans[name] = nil
+end`
+	if _, _, err := admin.Deploy(t.Context(), []client.Script{{Name: "club.lua", Source: club}}); err != nil {
+		t.Fatal(err)
+	}
+	b := browseConsole(t, newConsole(t, admin), 1280, 720, false)
+	b.visit("timers")
+	b.awaitText("failed", "the card is frozen")
+	if got := b.buttons("failed"); got != "Retry" {
+		t.Errorf("the failing rows are offered %q, expected only Retry", got)
+	}
+	b.clickButton("failed", "Retry")
+	b.confirm("Retry", "Applied")
+	must(admin.ExecLua(t.Context(), "club.plans.ann = nil"))
+	b.awaitText("pending", `club:renew("bob")`)
+	b.awaitText("pending", "row")
+	b.checkNoConsoleErrors()
+}

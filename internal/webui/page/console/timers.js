@@ -16,7 +16,7 @@ export const timersView = {
       [String(t.id), relative(t.at), {text: t.call, style: "wrap"}, {text: t.error, style: "wrap error"}, {actions: timerActions(t)}]));
     setText("failed-note", list.failedProblem || failedNote(list));
     showTable("pending", ["id", "due", "local time", "call"], list.pending.map(t =>
-      [String(t.id), relative(t.at), localTime(t.at), {text: t.call, style: "wrap"}]));
+      [t.deadline ? "row" : String(t.id), relative(t.at), localTime(t.at), {text: t.call, style: "wrap"}]));
     setText("pending-note", list.pendingProblem || (list.pending.length ? "" : place.after ? "No more." : "None."));
     showPager("timers", list.next);
   },
@@ -27,11 +27,14 @@ function failedNote({failed, failedUnlisted}) {
   return failed.length ? "" : "None.";
 }
 
-/** @typedef {{id: number, call: string}} Timer */
+/** @typedef {{id: number, call: string, deadline?: boolean}} Timer */
 
 /** @param {Timer} timer */
 function timerActions(timer) {
   if (!cluster.mayDeploy) return [];
+  if (timer.deadline) { // a row stays due until its data changes, so it can't be discarded
+    return [{label: "Retry", timer, discard: false, note: "The overdue rows of its index fire at once.", run: confirmResolve}];
+  }
   return [
     {label: "Retry", timer, discard: false, note: "If its call fails again, it returns to this list.", run: confirmResolve},
     {label: "Discard", timer, discard: true, note: "Its call will never run.", run: confirmResolve},
