@@ -137,10 +137,18 @@ func (c *Checker) writtenScalar(in state.Value, t *table, w *state.Logged) {
 	if slot := t.slot(w.Key); slot != nil && slot.accepts(w.New) {
 		return
 	}
+	if c.object.Unrepaired && wasWrong(t.slot(w.Key), w.Old) {
+		return
+	}
 	c.wroteWrongItem = c.wroteWrongItem || (isNumber(w.Key) && w.New.Kind != state.NilKind)
 	if v := c.in.Get(in, w.Key); v.Kind != state.TableKind {
 		c.entry(t, w.Key, v, nil)
 	}
+}
+
+// wasWrong reports whether a replaced value was a scalar that its slot, which may be nil, rejects.
+func wasWrong(slot *Type, old state.Value) bool {
+	return old.Kind != state.NilKind && old.Kind != state.TableKind && (slot == nil || !slot.accepts(old))
 }
 
 // origin returns the type of the slot that held a table when the transaction began, or nil if that is unknown.
