@@ -138,14 +138,11 @@ func (r *Replay) settleTimers(s *step) {
 }
 
 // setBy returns the ids of the timers that were set. e may be nil.
-func setBy(e *luafsm.Effect) (ids []int64) {
+func setBy(e *luafsm.Effect) []int64 {
 	if e == nil {
 		return nil
 	}
-	for id := e.TimerBefore + 1; id <= e.TimerAfter; id++ {
-		ids = append(ids, id)
-	}
-	return ids
+	return e.TimersSet()
 }
 
 // touchedBy returns the ids of the timers that were set, fired or cancelled. e may be nil.
