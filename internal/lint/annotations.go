@@ -9,7 +9,13 @@ import (
 // annotations reports problems in the annotations of the definitions, which editors and typed
 // clients use. Only a strict object's annotations can fail a deploy.
 func annotations(all []defined, scripts []command.Script) (out []diag.Diagnostic) {
-	var methods []signature.Method
+	for _, f := range signature.Check(scripts, methodsAmong(all)) {
+		out = append(out, diag.New(diag.BadAnnotation, "%s", f.Text).At(f.Script, f.Line, f.Col))
+	}
+	return out
+}
+
+func methodsAmong(all []defined) (methods []signature.Method) {
 	for _, d := range all {
 		if d.object == nil && !d.colon {
 			continue
@@ -23,8 +29,5 @@ func annotations(all []defined, scripts []command.Script) (out []diag.Diagnostic
 		}
 		methods = append(methods, m)
 	}
-	for _, f := range signature.Check(scripts, methods) {
-		out = append(out, diag.New(diag.BadAnnotation, "%s", f.Text).At(f.Script, f.Line, f.Col))
-	}
-	return out
+	return methods
 }

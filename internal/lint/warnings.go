@@ -17,7 +17,9 @@ func Warnings(scripts []command.Script) []diag.Diagnostic {
 func warnings(scripts []command.Script, known func(object string) bool, cache scriptCache) []diag.Diagnostic {
 	all, parsed := definitions(scripts, cache)
 	list := slices.Concat(annotations(all, parsed), definedTwice(all), escapes(scripts))
-	checkers, _ := checkAll(parsed, newWorld(known), cache)
+	w := newWorld(known)
+	checkers, _ := checkAll(parsed, w, cache)
+	list = append(list, idleRules(all, parsed, w)...)
 	for _, c := range checkers {
 		list = append(list, c.warnings...)
 	}

@@ -94,11 +94,12 @@ func migrationDiagnostics(r *history.Rehearsal) (list []diag.Diagnostic) {
 		return list
 	}
 	for _, path := range g.Forgotten {
-		text := luafsm.ForgottenText(path, g.AlsoForgotten[path])
+		d := diag.New(diag.UnmigratedField, "%s", luafsm.ForgottenText(path, g.AlsoForgotten[path]))
 		if g.Resumed {
-			text += ", unless a method removed it before the migration began"
+			d = d.AsWarning()
+			d.Text += ", unless a method removed it before the migration began"
 		}
-		add(path[:strings.IndexAny(path+".", ".[")], diag.New(diag.UnmigratedField, "%s", text))
+		add(path[:strings.IndexAny(path+".", ".[")], d)
 	}
 	return list
 }

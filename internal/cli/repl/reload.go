@@ -12,9 +12,11 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/catalog"
 	"github.com/syncsh/syncsh/internal/cli/deploy"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/diag"
 	"github.com/syncsh/syncsh/internal/lazyregexp"
 	"github.com/syncsh/syncsh/internal/lint"
 	"github.com/syncsh/syncsh/internal/shell"
@@ -206,7 +208,8 @@ func (r *reloader) reload(ctx context.Context, scripts []command.Script, saved m
 		files, _ := r.files() // run reports the error
 		changed = append(changed, command.Lacking(&d, deploy.Project{Files: files, Scripts: scripts}.BuiltInPrototypes())...)
 		stale := r.console.Session.RenewModules(ctx) // first, so that it is done when the deploy is announced
-		err = r.console.deploy(ctx, r.console.node, changed)
+		// An edited init is routine while developing, so the deploy only reports what the existing objects lack.
+		err = r.console.deploy(catalog.Ignoring(ctx, diag.UnmigratedField), r.console.node, changed)
 		if stale != nil && err == nil {
 			fmt.Fprintf(r.console.err, "the prompt keeps its old modules: %s\n", luatext.ErrorText(stale, false))
 		}

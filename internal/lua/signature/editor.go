@@ -11,10 +11,12 @@ func (p *project) dropEditorParent() {
 	for _, declarations := range p.declared {
 		for _, d := range declarations {
 			parents := len(d.parents)
-			d.parents = slices.DeleteFunc(d.parents, func(t Type) bool { return t.Kind == Named && t.Text == editorParent })
+			d.parents = slices.DeleteFunc(d.parents, isEditorParent)
 			if len(d.parents) < parents {
 				d.used = slices.DeleteFunc(d.used, func(u use) bool { return u.name == editorParent })
 			}
 		}
 	}
 }
+
+func isEditorParent(t Type) bool { return t.Kind == Named && t.Text == editorParent }

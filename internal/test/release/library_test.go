@@ -82,6 +82,10 @@ barrier:arrive("done", "anna", 1, 9) ratelimiter:allow("login", "u" .. n)`)
 		if released < luafsm.MachineVersion {
 			c.apply(command.AppendUpgrade(nil, luafsm.MachineVersion))
 		}
+		trial := c.m.Try(command.AppendDeploy(nil, 0, 0, scripts.All()), c.clock, false)
+		if len(trial.Forgotten) > 0 {
+			t.Errorf("the deploy would stop: %q", trial.Forgotten)
+		}
 		before := c.m.Charged().Steps
 		c.apply(command.AppendDeploy(nil, 0, 0, scripts.All()))
 		if steps := c.m.Charged().Steps - before; steps > most {
