@@ -31,6 +31,7 @@ type backupPlan struct {
 	RequestFaults float64       // probability that a request fails, and also that its reply is lost
 	OutageEvery   time.Duration // mean interval between outages; 0 means never
 	Spoiler       spoiler       // "" if there is none
+	Undecided     bool          // in the second half of the faults, the members report that the voters' states differ
 }
 
 // backups is a world's backup destination, with its model.
@@ -43,7 +44,6 @@ type backups struct {
 
 	downUntil, hungUntil time.Duration
 	lockedUntil          time.Duration // the store refuses deletions
-	undecidedUntil       time.Duration // the members report that the voters' states differ
 
 	isSpoiled    bool              // a spoiler has struck, so the checks of a single timeline no longer apply
 	listedBefore map[string]string // for a subdirectory, the first name that its listings leave out
@@ -74,6 +74,7 @@ func (w *world) drawBackups() {
 		RequestFaults: pick(r, 0, 0.01, 0.05),
 		OutageEvery:   pick[time.Duration](r, 0, 4, 8) * time.Second,
 		Spoiler:       pick(r, "", "", "", copiedNode, shortListing, refusedReads),
+		Undecided:     r.IntN(3) == 0,
 	}
 	w.backups.injectSpoilers()
 	w.backups.injectOutages()
@@ -96,10 +97,9 @@ func (b *backups) injectOutages() {
 		return
 	}
 	w.After(b.between(0, 2*w.profile.OutageEvery), func() {
-		until := pick(b.rng, &b.downUntil, &b.hungUntil, &b.lockedUntil, &b.undecidedUntil)
+		until := pick(b.rng, &b.downUntil, &b.hungUntil, &b.lockedUntil)
 		*until = w.Now + b.between(100*time.Millisecond, 4*time.Second)
-		w.log("the destination fails until %.3f, hangs until %.3f and is locked until %.3f; the state is undecided until %.3f",
-			b.downUntil.Seconds(), b.hungUntil.Seconds(), b.lockedUntil.Seconds(), b.undecidedUntil.Seconds())
+		w.log("the destination fails until %.3f, hangs until %.3f and is locked until %.3f", b.downUntil.Seconds(), b.hungUntil.Seconds(), b.lockedUntil.Seconds())
 		b.injectOutages()
 	})
 }
