@@ -85,7 +85,7 @@ func TestQuotaBeyondTheNode(t *testing.T) {
 	if err == nil || limit == nil {
 		t.Fatalf("got %v and\n%s", err, out)
 	}
-	requireOutput(t, string(limit[1]), "settings", "state_bytes", string(limit[1]), "-c", addr)
+	requireOutput(t, string(limit[1]), "settings", "state_bytes", string(limit[1]), "-c", addr, "--json")
 	if out, _ := exec.Command("syncsh", "doctor", "-c", addr).CombinedOutput(); strings.Contains(string(out), "the limits add up") || strings.Contains(string(out), "quota_lowered") {
 		t.Errorf("doctor printed\n%s", out)
 	}
