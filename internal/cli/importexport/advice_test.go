@@ -44,6 +44,10 @@ func followAdvice(t *testing.T, file string, o Options, wantFlags string) string
 			o.Decimal = value
 		case "--rows":
 			o.Rows = value
+		case "--date-order":
+			o.Times.Order = value
+		case "--last-line":
+			o.LastLine, _ = strconv.Atoi(value)
 		}
 	}
 	return readExactly(strings.NewReader(file), o)
@@ -117,9 +121,9 @@ func TestRowThatDoesNotFitTheHeader(t *testing.T) {
 		t.Errorf("got %s, want only an error about line 11", got)
 	}
 	const many = sampleBytes / 8
-	got = readRows(strings.NewReader("name,town\n"+rows(many)+"bob\n"), Options{})
+	got = readRows(strings.NewReader("name,town\n"+rows(many)+"bob\n"+rows(1)), Options{})
 	if n := strings.Count(got, "Bonn"); n != many || !strings.Contains(got, fmt.Sprintf("! line %d: too few cells", many+2)) {
-		t.Errorf("got %d rows and ...%s, want %d and an error about the last line", n, got[len(got)-100:], many)
+		t.Errorf("got %d rows and ...%s, want %d and an error about the short line", n, got[len(got)-100:], many)
 	}
 }
 
@@ -138,7 +142,7 @@ func TestRenames(t *testing.T) {
 	checkRows(t, []rowsCase{
 		{"a,b\nx,y\na,b\n", Options{Renames: map[int]string{1: "id"}, Key: "id"}, `["x",{"id":"x","b":"y"}]`},
 		{"a,b\nx,y\n", Options{Renames: map[int]string{3: "c"}}, "! --rename: the header in line 1 has no heading in column 3"},
-		{`{"a":1}`, Options{Renames: map[int]string{1: "b"}}, "! --delimiter, --quoting, --null, --header-line, --rename and"},
+		{`{"a":1}`, Options{Renames: map[int]string{1: "b"}}, "! --delimiter, --quoting, --null, --header-line, --last-line"},
 		// Naming the columns of a file without a header would lose its first row.
 		{"ann,100\nbob,200\n", Options{Renames: map[int]string{1: "id", 2: "n"}, Key: "id"}, `! nothing was imported, because "100" in line 1 looks like data`},
 	})

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/syncsh/syncsh/internal/diag"
 )
 
 func TestAmounts(t *testing.T) {
@@ -73,7 +75,7 @@ func TestAmountsHaveOneUnit(t *testing.T) {
 	cents := Options{Types: map[string]string{"n": typeCents}}
 	resumed := cents
 	resumed.From = 3
-	resumed.RepeatsKeys = true
+	resumed.Ignore = []diag.Code{diag.RepeatedKey}
 	const other = `"n": "€2" has the unit "€", but earlier cells have "$"`
 	checkRows(t, []rowsCase{
 		{"n\n0\n$1\n€2\n", cents, `[{"n":0}] [{"n":100}] ! line 4: column ` + other},

@@ -44,8 +44,8 @@ func (f *csvFile) trackHeaders(cells []string) {
 	case !f.mayBeData(cells):
 		f.reordered = f.line
 	case o.HeaderLine == 0 && f.line >= f.from:
-		o.warnOnce(diag.AmbiguousFile, "line %d has the header's names in another order, and is imported as a row; if it starts another file, the rows below it get the wrong columns; otherwise pass --header-line %d",
-			f.line, f.headerLine)
+		o.doubt(diag.AmbiguousFile, "the row has the header's names in another order, and would be imported as a row; if it starts another file, import the files separately; otherwise pass --header-line %d",
+			f.headerLine)
 	}
 }
 

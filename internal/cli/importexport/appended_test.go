@@ -27,7 +27,7 @@ func TestAppendedFileInAnotherOrder(t *testing.T) {
 
 // A row that has the header's names but could well be data is imported, with a warning.
 func TestDataThatResemblesTheHeader(t *testing.T) {
-	const warning = "line 3 has the header's names in another order, and is imported as a row"
+	const warning = "line 3: the row has the header's names in another order, and would be imported as a row"
 	checkNotes(t, Options{}, map[string]string{
 		"en,de\nhouse,Haus\nde,en\n2026,2026\n":  warning,
 		"en-US,pt-BR\nhouse,casa\npt-BR,en-US\n": warning,

@@ -1,6 +1,6 @@
 package importexport
 
-// This file finds the values of --omit, --type, --null and --decimal with which the rows of a CSV file can be read.
+// This file finds the values of --omit, --type, --null, --decimal and the flags of times with which the rows of a CSV file can be read.
 
 import (
 	"cmp"
@@ -22,11 +22,12 @@ type columnFlags struct {
 	null       string   // the text for nil, given or advised
 	numbers    []string // the cells that --decimal would affect
 	ambiguous  []string // those of them that need it, whatever the delimiter
+	times      timeFlags
 }
 
 // adviseColumns adds the flags that the records need. untyped has an example for each column that must get a type.
 func (f *csvFile) adviseColumns(records []record, untyped map[*column]string, a *advice) {
-	flags := columnFlags{file: f, records: records, null: f.options.Null}
+	flags := columnFlags{file: f, records: records, null: f.options.Null, times: timeFlags{format: &f.options.Times}}
 	for _, c := range f.importedColumns() {
 		switch {
 		case c != &f.key && f.options.refuses(c.name):
@@ -43,6 +44,7 @@ func (f *csvFile) adviseColumns(records []record, untyped map[*column]string, a 
 	flags.adviseTypes(a)
 	flags.adviseNull(a)
 	flags.adviseDecimal(a)
+	flags.times.advise(a)
 }
 
 // addRefused notes a column that the method lacks, unless all its cells are nil.
@@ -74,7 +76,7 @@ func (cf *columnFlags) addUndeclared(c *column, example string) {
 		return
 	}
 	cf.null = null
-	cf.addNumbers(cells, typ)
+	cf.addCells(cells, typ)
 }
 
 // addDeclared finds the flags that a column's type needs. A cell that no flag makes readable stops the import at its row.
@@ -89,10 +91,16 @@ func (cf *columnFlags) addDeclared(c *column) {
 			}
 		}
 	}
+	if len(cells) > 0 && (typ == typeNumber || typ == typeInteger) && len(matching(cells, looksLikeDate)) == len(cells) {
+		typ = typeTime
+		if cf.addType(c, typ) {
+			cf.remarks = append(cf.remarks, fmt.Sprintf("%v has dates such as %.30q, which time stores as Unix seconds", c, cells[0]))
+		}
+	}
 	if !c.required && c.index != cf.file.key.index {
 		cf.null, _ = cf.oddCell(c, typ)
 	}
-	cf.addNumbers(cells, typ)
+	cf.addCells(cells, typ)
 }
 
 // addType reports whether the column is new, since the key column comes twice.
@@ -106,8 +114,13 @@ func (cf *columnFlags) addType(c *column, typ string) bool {
 	return true
 }
 
-func (cf *columnFlags) addNumbers(cells []string, typ string) {
+// addCells notes the cells of a column, which may need further flags as the given type.
+func (cf *columnFlags) addCells(cells []string, typ string) {
 	switch typ {
+	case typeTime:
+		for _, cell := range cells {
+			cf.times.add(cell)
+		}
 	case typeNumber, typeInteger:
 		cf.numbers = append(cf.numbers, cells...)
 	case typeAmount, typeCents:
@@ -146,13 +159,16 @@ func (cf *columnFlags) oddCell(c *column, typ string) (null, odd string) {
 	return null, odd
 }
 
-// reads reports whether a type can read a cell, with one value of --decimal or the other.
+// reads reports whether a type can read a cell, with the right values of --decimal and the flags of times.
 func reads(typ, text string, unit *columnUnit) bool {
 	switch typ {
 	case typeString:
 		return true
 	case typeNumber, typeInteger:
 		return looksLikeNumber(text)
+	case typeTime:
+		_, err := splitTime(text, "")
+		return err == nil
 	case typeAmount, typeCents:
 		a, ok := splitAmount(text)
 		return ok && looksLikeNumber(a.number) && a.digits() <= amountDigitsMax && unit.accepts(a)

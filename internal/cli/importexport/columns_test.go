@@ -3,6 +3,8 @@ package importexport
 import (
 	"strings"
 	"testing"
+
+	"github.com/syncsh/syncsh/internal/diag"
 )
 
 // Columns that don't look like text stop the import before its first row. The error ends with the flags to add.
@@ -84,8 +86,8 @@ func TestArraysAndTimesOfPostgreSQL(t *testing.T) {
 		{"v\n{a", texts, `! line 2: column "v": "{a" is not a list`},
 		{"v\n{1}", withParams("row {v: any[]}"), `! line 2: column "v": "{1}" is not JSON`},
 		{"v\n2026-01-05 09:30:00.25+01\n2026-01-05", times, `[{"v":1767601800.25}] [{"v":1767571200}]`},
-		{"v\n2026-01-05 09:30:00", times, `! line 2: column "v": "2026-01-05 09:30:00" is not a time`},
-		{"v\n2026-01-05", withParams("row {v: number}"), `! line 2: column "v": "2026-01-05" is not a number; to store it as Unix seconds, pass --type 'v=time'`},
+		{"v\n2026-01-05 09:30:00", times, `! nothing was imported, because "2026-01-05 09:30:00" has no offset`},
+		{"v\n1\n2026-01-05", withParams("row {v: number}"), `[{"v":1}] ! line 3: column "v": "2026-01-05" is not a number; to store it as Unix seconds, pass --type 'v=time'`},
 	})
 }
 
@@ -113,7 +115,7 @@ func TestRepeatedKeyStopsTheImport(t *testing.T) {
 	checkRows(t, []rowsCase{
 		{"a\nx\nx\n", Options{Key: "a"}, `["x",{"a":"x"}] ! line 3: the row has the same key as line 2`},
 		{"a\nx\nx\n", Options{Key: "a", From: 3}, "! line 3: the row has the same key as line 2"},
-		{"a\nx\nx\n", Options{Key: "a", From: 3, RepeatsKeys: true}, `["x",{"a":"x"}]`},
+		{"a\nx\nx\n", Options{Key: "a", From: 3, Ignore: []diag.Code{diag.RepeatedKey}}, `["x",{"a":"x"}]`},
 		{`{"a":1}` + "\n" + `{"a":1}`, Options{Key: "a", From: 2}, "! line 2: the row has the same key as line 1"},
 		{`[{"a":1},{"a":1}]`, Options{Key: "a", From: 2}, "! row 2: the row has the same key as row 1"},
 	})
@@ -123,6 +125,6 @@ func TestRememberedKeysAreBounded(t *testing.T) {
 	const file = "a\nx\ny\n"
 	checkRows(t, []rowsCase{
 		{file, Options{Key: "a", keysMax: 1}, `["x",{"a":"x"}] ! line 3: only 1 keys can be checked for repetitions; pass --ignore repeated-key`},
-		{file, Options{Key: "a", keysMax: 1, From: 3, RepeatsKeys: true}, `["y",{"a":"y"}]`},
+		{file, Options{Key: "a", keysMax: 1, From: 3, Ignore: []diag.Code{diag.RepeatedKey}}, `["y",{"a":"y"}]`},
 	})
 }

@@ -38,12 +38,19 @@ func checkHeader(sample []byte, o *Options, a *advice) (*Options, error) {
 	if misfit == nil {
 		return o, nil
 	}
-	return nil, cmp.Or(unclear, fmt.Errorf("%w; nothing was imported", misfit))
+	if a.reasons == nil { // which would say so
+		misfit = fmt.Errorf("%w; nothing was imported", misfit)
+	}
+	return nil, cmp.Or(unclear, misfit)
 }
 
 // misfit returns the error for the first row of the sample that can't be split into the header's columns.
 func (l layout) misfit(sample []byte, o *Options) error {
-	f := newCSVFile(bytes.NewReader(sample), l, o.trial())
+	o = o.trial()
+	if notes := l.findNotes(bytes.NewReader(sample), o); notes.isOpen() {
+		o.LastLine = notes.lastRow
+	}
+	f := newCSVFile(bytes.NewReader(sample), l, o)
 	if f.reader.skipTitles() != nil {
 		return nil
 	}
@@ -77,7 +84,7 @@ func (f *csvFile) checkNextShape() error {
 		return nil
 	}
 	if err := f.checkShape(cells); err != nil {
-		return &RowError{f.line, withTotalAdvice(err, first)}
+		return &RowError{f.line, f.withEndAdvice(err, first, cells)}
 	}
 	return nil
 }

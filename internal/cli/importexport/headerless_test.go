@@ -18,7 +18,7 @@ func TestFirstRowThatLooksLikeData(t *testing.T) {
 		if got := readExactly(strings.NewReader(file), Options{}); !strings.HasPrefix(got, refusal) {
 			t.Errorf("%q: got %s, want %s", file, got, refusal)
 		}
-		if got := readRows(strings.NewReader("name,value\n"+file), Options{}); strings.Count(got, `"name":`) != 2 {
+		if got := readRows(strings.NewReader("name,value\n"+file), Options{KeepsSparse: true}); strings.Count(got, `"name":`) != 2 {
 			t.Errorf("%q with a header: got %s, want both rows", file, got)
 		}
 		if got := readRows(strings.NewReader(file), Options{HeaderLine: 1}); !strings.Contains(got, `"ann":"bob"`) {

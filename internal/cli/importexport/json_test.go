@@ -1,6 +1,7 @@
 package importexport
 
 import (
+	"fmt"
 	"io"
 	"runtime"
 	"strings"
@@ -27,7 +28,7 @@ func TestJSONArrays(t *testing.T) {
 		{`[{"a":1},]`, Options{}, `[{"a":1}] ! row 2: invalid JSON`},
 		{`[{"a":1}}`, Options{}, `[{"a":1}] ! row 2: invalid JSON`},
 		{`[{"a":1}]{"a":2}`, Options{}, `[{"a":1}] ! row 2: invalid JSON: unexpected data after the array`},
-		{"[{\"a\":\"\xeb\"}]", Options{}, "! row 1: invalid JSON: byte 6 is not UTF-8"},
+		{"[{\"a\":\"\xeb\"}]", Options{}, "! nothing was imported, because \"\\xeb\" in line 1 is not UTF-8"},
 	})
 }
 
@@ -144,5 +145,15 @@ func TestTypesInJSON(t *testing.T) {
 		{`{"id":7,"ok":1,"tags":"[\"a\"]"}`, o, `["7",{"id":"7","ok":true,"tags":["a"]}]`},
 		{`{"id":7,"ok":2}`, o, `! line 1: "ok" has the wrong type: expected boolean`},
 		{`{"id":7}`, o, `! line 1: "ok" is missing`},
+	})
+}
+
+func TestPythonsNaN(t *testing.T) {
+	const advice = `invalid JSON: Python's json module writes %s, which JSON lacks; write null for a missing value`
+	checkRows(t, []rowsCase{
+		{`{"a": "x", "n": NaN}`, Options{}, "! line 1: " + fmt.Sprintf(advice, "NaN")},
+		{`[{"n": 1}, {"n": [-Infinity]}]`, Options{}, `[{"n":1}] ! row 2: ` + fmt.Sprintf(advice, "-Infinity")},
+		{`{"a": "\", NaN", "n": x}`, Options{}, "! line 1: invalid JSON: invalid character 'x'"},
+		{`{"n": null, "m": {"$number":"nan"}}`, Options{}, `[{"m":{"$number":"nan"},"n":null}]`},
 	})
 }

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/syncsh/syncsh/internal/diag"
+
 	"github.com/syncsh/syncsh/internal/test/effort"
 )
 
@@ -31,12 +33,12 @@ func TestNoRowPrecedesAnOmittedField(t *testing.T) {
 		{file, pin, `[{"a":1}] [{"a":2}] [{"a":3}]`},
 		{file, Options{Omit: []string{"pin", "pim"}}, absent},
 		{`[{"a":1,"pin":2}]`, Options{Omit: []string{"pim"}}, absent},
-		{file, Options{Omit: []string{"pin", "pim"}, OmitsUnseen: true}, `[{"a":1}] [{"a":2}] [{"a":3}]`},
+		{file, Options{Omit: []string{"pin", "pim"}, Ignore: []diag.Code{diag.RowAltered}}, `[{"a":1}] [{"a":2}] [{"a":3}]`},
 		{"", pin, ""},
 
 		// The rows that a resumed import skips count too.
 		{file, Options{Omit: []string{"pin"}, From: 3}, `[{"a":3}]`},
-		{file, Options{Omit: []string{"pin"}, From: 3, RepeatsKeys: true}, `[{"a":3}]`},
+		{file, Options{Omit: []string{"pin"}, From: 3, Ignore: []diag.Code{diag.RepeatedKey}}, `[{"a":3}]`},
 		{file, Options{Omit: []string{"pim"}, From: 3}, absent},
 
 		// A bad row stops the import as usual, unless a name has yet to be found.

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -85,7 +86,7 @@ func TestSpreadsheetForms(t *testing.T) {
 		"files appended": "id,name\n007,NAME\n\ufeffid,name\n2,\n",
 	} {
 		file = strings.ReplaceAll(file, "NAME", `"Zoë, Ltd; ""Z"""`)
-		if got := readRows(strings.NewReader(file), Options{}); got != want {
+		if got := readRows(strings.NewReader(file), Options{KeepsSparse: true}); got != want {
 			t.Errorf("%s: %s", name, got)
 		}
 	}
@@ -118,10 +119,11 @@ func TestRows(t *testing.T) {
 		{"a,a\n1,2\n", Options{}, `! nothing was imported, because the header in line 1 repeats ["a"]`},
 		{"a,b\n1,2\n", Options{Key: "id"}, `! no column "id" for --key`},
 		{"a,b\n,2\n", Options{Key: "a"}, `! line 2: the key column "a" is empty`},
-		{"a,b\n\"x\ny\",2\n3\n", Options{}, `! line 4: too few cells: found 1, expected 2`},
+		{"a,b\n\"x\ny\",2\n3\n4,5\n", Options{}, `! line 4: too few cells: found 1, expected 2`},
 		{"a,b\n1,2\n3,\"x\n5,6\n", Options{}, `! line 3: extraneous or missing "`},
 		{"a,b\n1,5\" disk\n3,4\n", Options{From: 3}, `[{"a":"3","b":"4"}]`},
-		{"a,b\n1,Zo\xeb\n", Options{}, `! line 2: cell 2, "Zo\xeb", is not UTF-8`},
+		{"a,b\n1,Zo\xeb\n", Options{}, `! nothing was imported, because "Zo\xeb" in line 2 is not UTF-8`},
+		{"a,b\n1,Zo\xeb\n", Options{From: 2}, `! line 2: cell 2, "Zo\xeb", is not UTF-8`},
 		{"\xff\xfea\x00\n\x00\xeb\x00", Options{}, `[{"a":"ë"}]`},
 		{"a\x00\n\x00b\x00", Options{}, "! the header in line 1 is not UTF-8"},
 		{"\x1f\x8b\x08\x00", Options{}, "! the header in line 1 is not UTF-8"},
@@ -130,23 +132,23 @@ func TestRows(t *testing.T) {
 		{"", Options{}, ""},
 		{"email\nann\nemail\n", Options{}, `[{"email":"ann"}] [{"email":"email"}]`},
 		{"id,n\n\ufeffa,1\n", Options{}, `[{"id":"a","n":"1"}]`},
-		{"en,de\nde,en\n", Options{}, `[{"en":"de","de":"en"}]`},
+		{"en,de\nde,en\n", Options{HeaderLine: 1}, `[{"en":"de","de":"en"}]`},
 
 		{"\"\",\"a\",\"n\"\n\"1\",\"x\",NA\n\"2\",NA,3\n", Options{Types: number.Types, Null: "NA"}, `[{"a":"x"}] [{"n":3}]`}, // as R's write.csv
 		{"\"\",\"n\"\n\"1\",NA\n", number, "! nothing was imported, because NA may stand for a missing value"},
 		{"n\n1\nNA\n", Options{Types: number.Types, From: 3}, `! line 3: column "n": "NA" is not a number; enter a number, or leave it empty if the method does not require it; if it stands for a missing value, pass --null 'NA'`},
 		{",n\nann,1\n", Options{}, `! line 2: the first column has no name, but "ann" is not a row number; name that column`},
 		{"a\tb\n\"Al\" Lee\t\"x\"\n", Options{}, `[{"a":"\"Al\" Lee","b":"\"x\""}]`},
-		{"a\tb\n1\t2\n\"x\ny\"\t3\n4\n", Options{}, `! line 5: too few cells`},
+		{"a\tb\n1\t2\n\"x\ny\"\t3\n4\n5\t6\n", Options{}, `! line 5: too few cells`},
 		{"a\tb\n1\t\"x\"\n2\t5\" nail\n", Options{}, "! some cells are in quotes, but others contain a quote"},
 		{"a\tb\n1\t\"x\"\n2\t5\" nail\n", Options{Quoting: QuotingNone}, `[{"a":"1","b":"\"x\""}] [{"a":"2","b":"5\" nail"}]`},
 		{"a\tb\n1\t5\" nail\n", Options{Quoting: QuotingCSV}, `! line 2: bare "`},
 		{"Sizes in \"\n\na\tb\n1\t\"x\"\n", Options{}, `[{"a":"1","b":"x"}]`},
 		{"name\n5\" nail, steel\n", Options{Tabs: true}, `[{"name":"5\" nail, steel"}]`},
-		{"a\tb\nx\\\ty\\\\\tp\\\nq\\0\n3\n", Options{Quoting: QuotingBackslash}, `! line 4: too few cells`},
+		{"a\tb\nx\\\ty\\\\\tp\\\nq\\0\n3\n4\t5\n", Options{Quoting: QuotingBackslash}, `! line 4: too few cells`},
 		{"a\tb\nx\\\ty\\\\\tp\\\nq\\0\n", Options{Quoting: QuotingBackslash}, `[{"a":"x\ty\\","b":"p\nq\u0000"}]`}, // as MySQL's INTO OUTFILE
 
-		{"a,n\nx, -1.5\nx,\n", number, `[{"a":"x","n":-1.5}] [{"a":"x"}]`},
+		{"a,n\nx,\nx, -1.5\n", number, `[{"a":"x"}] [{"a":"x","n":-1.5}]`},
 		{"a;n\nx;1,5\nx;1.234\n", resumed, `[{"a":"x","n":1.5}] ! line 3: column "n": "1.234" may have a decimal or a thousands separator`},
 		{"a;n\nx;1,234\n", Options{Types: number.Types, Decimal: ","}, `[{"a":"x","n":1.234}]`},
 		{"a,n\nx,\"1,234\"\n", resumed, `! line 2: column "n": "1,234" is not a number`},
@@ -169,7 +171,7 @@ func TestRows(t *testing.T) {
 		{"\ufeff{\"id\":1}\r\n\n{\"id\":2}", Options{Key: "id"}, `[1,{"id":1}] [2,{"id":2}]`},
 		{`{"key":"a","value":1}`, Options{Key: "key"}, `["a",{"key":"a","value":1}]`},
 		{`{"$key":1,"$value":{"id":"x"}}`, Options{}, `[1,{"id":"x"}]`},
-		{`{"$key":1,"$value":{"id":"x"}}`, Options{Key: "id"}, `["x",{"id":"x"}]`},
+		{`{"$key":1,"$value":{"id":"x"}}`, Options{Key: "id", Ignore: []diag.Code{diag.RowAltered}}, `["x",{"id":"x"}]`},
 		{`{"$key":1,"$value":5}`, Options{NoKey: true}, `[5]`},
 		{`{"$key":1,"$value":5}`, Options{Params: []signature.Field{{Name: "item"}}}, `[5]`},
 		{`{"id":7,"n":"2","ok":"yes","tags":"","more":"1"}`, annotated("string"), `["7",{"id":7,"more":"1","n":2,"ok":true}]`},
@@ -213,6 +215,7 @@ func TestIntegersInScientificNotation(t *testing.T) {
 
 func TestEmptyCellsAsNil(t *testing.T) {
 	optional := withParams("row {s: string?}")
+	optional.KeepsSparse = true
 	otherNull, escaped, typed := optional, optional, optional
 	otherNull.Null = "NA"
 	escaped.Quoting = QuotingBackslash
@@ -255,10 +258,10 @@ func TestCarriageReturnsInCells(t *testing.T) {
 	})
 }
 
-func TestDoubtfulLayoutsAreNoted(t *testing.T) {
+func TestDoubtfulLayoutsStopTheImport(t *testing.T) {
 	checkNotes(t, Options{}, map[string]string{
-		"last, first;price, EUR\nLee, Ann;1,50\n":          "the delimiter is taken to be ',', but may be ';'",
-		"id,lat|lon\n1,2|3\n":                              "the delimiter is taken to be ',', but may be '|'",
+		"last, first;price, EUR\nLee, Ann;1,50\n":          "the delimiter would be ',', but may be ';'",
+		"id,lat|lon\n1,2|3\n":                              "the delimiter would be ',', but may be '|'",
 		"id;name;price, EUR\n1;tea;1,50\n":                 "",
 		"id,\"a;b\"\n1,\"2;3\"\n":                          "",
 		"name,2nd line\nann,x\n":                           "",
@@ -268,20 +271,20 @@ func TestDoubtfulLayoutsAreNoted(t *testing.T) {
 		"name,weight\n,kg\nann,61\nTotal,61\n":             "",
 		"id, name\n1, ann\n":                               "",
 		"id,name\n1,ann,\n2,bob,\n":                        "",
-		"id,name,note\n1,ann,\n2,Lee, Bob,\n":              "line 3 has 4 cells, but the header has 3",
+		"id,name,note\n1,ann,\n2,Lee, Bob,\n":              "line 3: the row has 4 cells, but the header has 3",
 		"id,address\n1,\"Flat 2, Mill Lane\nLeeds, UK\"\n": "",
-		"en,de\nde,en\n":                                   "line 2 has the header's names in another order",
+		"en,de\nde,en\n":                                   "line 2: the row has the header's names in another order",
 		",name\n0,ann\n1,bob\n2,cy\n":                      "",
-		",name\n1,ann\n2,bob\n7,cy\n":                      "the first column has no name, so it is not imported; if 7 in line 4",
-		"id\tsize\n1\t\"5\n2\t7\"\n":                       "quotes join lines 2 to 3 into one row",
-		"id\tsize\n1\t5\" nail\r\n2\t\r\n":                 "",
+		",name\n1,ann\n2,bob\n7,cy\n":                      "line 4: the first column has no name, so it would be left out; if 7",
+		"id\tsize\n1\t\"5\n2\t7\"\n":                       "line 2: quotes would join lines 2 to 3 into one row",
+		"id\tsize\n1\t5\" nail\r\n2\t\r\n3\t4\r\n":         "",
 		"id\tpath\n1\tC:\\Users\\tom\n":                    "",
 		"id\tpath\n1\ta\\tb\n":                             `line 2: the backslashes in a\tb`,
-		"id,name\n1,\\N\n":                                 `line 2: \N is imported as text; pass --null`,
+		"id,name\n1,\\N\n":                                 `line 2: \N would be imported as text; pass --null`,
 	})
 }
 
-// A flag that chooses one reading of a file ends the warning about the other.
+// A flag that chooses one reading of a file ends the doubt.
 func TestFlagsSettleDoubts(t *testing.T) {
 	checkNotes(t, Options{HeaderLine: 1}, map[string]string{"en,de\nde,en\n": "", "ann,100\nbob,200\n": ""})
 	checkNotes(t, Options{Key: "id"}, map[string]string{"id,2026-01-01\na,1\n": ""})
@@ -293,30 +296,38 @@ func TestFlagsSettleDoubts(t *testing.T) {
 	}
 }
 
-// checkNotes reads each file, whose notes must start with the given text. If that is empty,
-// there must be none.
+// checkNotes reads each file, whose warning or doubt must start with the given text. If that is empty, there must be
+// neither. A doubt must stop the import, and the --ignore that it names must let all rows through.
 func checkNotes(t *testing.T, o Options, files map[string]string) {
 	t.Helper()
 	for file, want := range files {
 		var got string
+		o := o
 		o.Warn = func(d diag.Diagnostic) { got += d.Text }
 		rows := readRows(strings.NewReader(file), o)
+		if m := doubtError.FindStringSubmatch(rows); m != nil {
+			o.Ignore = []diag.Code{diag.Code(m[2])}
+			got = m[1]
+			rows = readRows(strings.NewReader(file), o)
+		}
 		if strings.Contains(rows, "! ") || !strings.HasPrefix(got, want) || (want == "" && got != "") {
 			t.Errorf("%q: rows %s, note %q, want %q", file, rows, got, want)
 		}
 	}
 }
 
-func TestNullInArrayIsNoted(t *testing.T) {
+var doubtError = regexp.MustCompile(`! (?:nothing was imported, because )?(.*); --ignore (\S+) accepts that$`)
+
+func TestNullInArrayStopsTheImport(t *testing.T) {
 	checkNotes(t, Options{}, map[string]string{
-		`{"v":[1,null,3]}`:                       "line 1 has null in an array",
-		"{}\n" + `{"a":{"b":[{"c":[1,null]}]}}`:  "line 2 has null in an array",
-		`{"$key":1,"$value":[null]}`:             "line 1 has null in an array",
+		`{"v":[1,null,3]}`:                       "line 1: an array has null",
+		"{}\n" + `{"a":{"b":[{"c":[1,null]}]}}`:  "line 2: an array has null",
+		`{"$key":1,"$value":[null]}`:             "line 1: an array has null",
 		`{"$key":1,"$value":null}`:               "",
 		`{"a":null,"v":["null",{"b":null},192]}`: "",
 	})
 	checkNotes(t, Options{Types: map[string]string{"v": "json"}}, map[string]string{
-		"id,v\na,\"[1,null]\"\n": "line 2 has null in an array",
+		"id,v\na,\"[1,null]\"\n": "line 2: an array has null",
 		"id,v\na,null\n":         "",
 	})
 }

@@ -3,10 +3,8 @@ package importexport
 // This file finds the fields of a row that a strict object would refuse.
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/syncsh/syncsh/internal/command"
@@ -58,24 +56,6 @@ func (o *Options) checkSurplus(args []any) error {
 	}
 	slices.Sort(surplus)
 	return fmt.Errorf("%s, or pass --omit %s", o.surplusText(surplus), command.ShellWord(omitList(surplus)))
-}
-
-// adviseSurplus advises --omit for the fields that the object would refuse in any row at the start of JSON.
-func (o *Options) adviseSurplus(start []byte, format string, a *advice) {
-	if !o.Strict {
-		return
-	}
-	trial := o.trial()
-	trial.surplus = map[string]bool{}
-	rows, _ := trial.jsonRows(bytes.NewReader(start), start, format)
-	for {
-		if _, err := rows(); err != nil { // the import reports it, unless the row was only cut off
-			break
-		}
-	}
-	if len(trial.surplus) > 0 {
-		a.omit(slices.Sorted(maps.Keys(trial.surplus)), o)
-	}
 }
 
 func (o *Options) surplusText(names []string) string {

@@ -30,23 +30,26 @@ func (t *tally) endsInTotal() bool {
 
 // checkTotal rejects a row that is labelled as a total, and has the sum of the rows above in some column.
 func (f *csvFile) checkTotal(cells []string) error {
-	if f.options.KeepsTotals || !isTotal(cells[0]) {
+	if !isTotal(cells[0]) || slices.Contains(f.options.Ignore, diag.AmbiguousFile) {
 		return nil
 	}
 	for i := range f.columns {
 		if c := &f.columns[i]; !f.omits(c, cells) && c.tally.endsInTotal() {
-			return fmt.Errorf("this row has the total of %v; delete it, or pass --ignore %s if it is data", c, diag.AmbiguousFile)
+			return fmt.Errorf("this row has the total of %v; delete it, or pass --last-line %d if the rows end here, or --ignore %s if it is data", c, f.line-1, diag.AmbiguousFile)
 		}
 	}
 	return nil
 }
 
-// withTotalAdvice adds advice to the error about a row with the given first cell.
-func withTotalAdvice(err error, first string) error {
-	if !isTotal(first) {
-		return err
+// withEndAdvice adds advice to the error about a row that may be a total or a note. first is its first cell as written.
+func (f *csvFile) withEndAdvice(err error, first string, cells []string) error {
+	switch {
+	case isTotal(first):
+		return fmt.Errorf("%w; if this row is a total, delete it, or pass --last-line %d", err, f.line-1)
+	case len(cells) < len(withoutEmptyEnd(f.header)):
+		return fmt.Errorf("%w; if only notes follow from here, pass --last-line %d", err, f.line-1)
 	}
-	return fmt.Errorf("%w; if this row is a total, delete it", err)
+	return err
 }
 
 var totalLabels = []string{"total", "total:", "totals", "grand total", "subtotal", "sum"}

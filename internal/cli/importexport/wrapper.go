@@ -101,7 +101,7 @@ func (o *Options) checkWrapper(file io.Reader) (io.Reader, error) {
 	a.addFlag("--rows", lists[0])
 	trial := o.trial()
 	trial.Rows = lists[0]
-	trial.adviseSurplus(read.Bytes(), JSON, &a)
+	trial.adviseJSON(read.Bytes(), JSON, &a)
 	return nil, a.refusal(nil)
 }
 

@@ -1,0 +1,171 @@
+package importexport
+
+// This file finds the notes below the rows of a CSV file, such as a source or footnotes. They are the final rows that
+// have only their first cell, unless earlier rows look alike. The import neither stores nor drops them without a flag.
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/syncsh/syncsh/internal/diag"
+)
+
+// More lines or bytes than these are rows. Until it is known what they are, the import holds them in memory.
+const (
+	noteLinesMax = 1000
+	noteBytesMax = 1 << 20
+)
+
+// A noteFinder follows the records below the header.
+type noteFinder struct {
+	lastRow   int  // the last line of the rows before notes, or 0 before the first row
+	hadSparse bool // one of those rows had only its first cell
+	hadGap    bool // one followed a blank line
+
+	// The records since then, which are notes if the input ends here:
+	count, bytes int
+	first        record
+	lastLine     int
+	isShort      bool // one of them has too few cells for a row
+}
+
+func (n *noteFinder) isOpen() bool { return n.count > 0 }
+
+// close takes the records so far for rows.
+func (n *noteFinder) close() {
+	if n.isOpen() {
+		*n = noteFinder{lastRow: n.lastLine, hadSparse: true, hadGap: n.hadGap || n.first.line > n.lastRow+1}
+	}
+}
+
+// trackNotes shows a record to f.notes. Its cells are nil if its quotes are malformed.
+func (f *csvFile) trackNotes(cells []string) {
+	n := &f.notes
+	named := len(withoutEmptyEnd(f.header))
+	isSettled := f.options.KeepsSparse || f.options.LastLine != 0
+	isBlankRow := cells != nil && isBlank(cells)
+	if isSettled || named < 2 || f.line <= f.headerLine || isBlankRow {
+		return
+	}
+	isSparse := f.isSparse(cells)
+	followsGap := n.lastRow > 0 && f.line > n.lastRow+1
+	looksNew := !n.hadSparse || (followsGap && !n.hadGap)
+	switch {
+	case n.isOpen() && (isSparse || len(cells) < named): // a note may have a delimiter or a quote
+	case isSparse && looksNew && n.lastRow > 0:
+		n.first = record{f.line, []string{cells[0]}}
+	default:
+		n.close()
+		n.hadSparse = n.hadSparse || isSparse
+		n.hadGap = n.hadGap || (n.lastRow > 0 && f.line > n.lastRow+1)
+		n.lastRow = f.line + lineBreaks(cells)
+		return
+	}
+	n.lastLine = f.line + lineBreaks(cells)
+	n.isShort = n.isShort || len(cells) < named
+	n.count++
+	for _, cell := range cells {
+		n.bytes += len(cell)
+	}
+	if n.count > noteLinesMax || n.bytes > noteBytesMax {
+		n.close()
+	}
+}
+
+// isSparse reports whether a record that is not blank has only its first cell, and that is no row number.
+func (f *csvFile) isSparse(cells []string) bool {
+	return cells != nil && isBlank(cells[1:]) && !(f.header[0] == "" && isDigits(cells[0]))
+}
+
+func isBlank(cells []string) bool {
+	return !slices.ContainsFunc(cells, func(cell string) bool { return strings.TrimSpace(cell) != "" })
+}
+
+// describe names the notes, and what to do if they are rows.
+func (n *noteFinder) describe() string {
+	remedy := "pass --keep-sparse"
+	if n.isShort {
+		remedy = "they have too few cells, so check that the file is complete"
+	}
+	return fmt.Sprintf("the lines from %d on look like notes, such as %.40q; if they are rows, %s; otherwise --last-line %d leaves them out",
+		n.first.line, n.first.cells[0], remedy, n.lastRow)
+}
+
+// next returns the next row. It holds back those that may be notes, until it knows.
+func (f *csvFile) next() (Row, error) {
+	for len(f.held) == 0 || f.notes.isOpen() {
+		row, err := f.nextRow()
+		switch {
+		case len(f.held) == 0 && (!f.notes.isOpen() || errors.Is(err, io.EOF)):
+			return row, err
+		case errors.Is(err, io.EOF) && f.notes.isOpen():
+			return Row{}, &RowError{max(f.notes.first.line, f.from), errors.New(f.notes.describe())}
+		case len(f.held) == noteLinesMax: // an error may repeat without end
+			f.notes.close()
+		}
+		f.held = append(f.held, parsed{row, err})
+	}
+	first := f.held[0]
+	f.held = f.held[1:]
+	return first.Row, first.err
+}
+
+// findNotes reads a file to its end. The result is open if the file ends with notes.
+func (l layout) findNotes(file io.Reader, o *Options) noteFinder {
+	f := newCSVFile(file, l, o.trial())
+	if f.reader.skipTitles() != nil {
+		return noteFinder{}
+	}
+	for {
+		_, err := f.read()
+		switch {
+		case errors.Is(err, io.EOF):
+			return f.notes
+		case err != nil && !f.notes.isOpen(): // the import stops there
+			return noteFinder{}
+		}
+	}
+}
+
+// adviseNotes advises --last-line if the input is known to end with notes, and then returns options that have it.
+func (l layout) adviseNotes(p *preview, s survey, o *Options, a *advice) *Options {
+	if s.lastLine == nil || l.header == nil || !l.mayEndNotes(s.lastLine) {
+		return o
+	}
+	file, _ := p.open()
+	notes := l.findNotes(file, o)
+	if !notes.isOpen() {
+		return o
+	}
+	a.explain("%s", notes.describe())
+	a.addFlag("--last-line", strconv.Itoa(notes.lastRow))
+	o = o.trial()
+	o.LastLine = notes.lastRow
+	return o
+}
+
+// mayEndNotes reports whether a line is anything but a whole row with several cells. Only then is it worth parsing the file twice.
+func (l layout) mayEndNotes(line []byte) bool {
+	cells, _, err := newCellReader(bytes.NewReader(line), &l, "").read()
+	return err != nil || len(cells) < len(withoutEmptyEnd(l.header)) || isBlank(cells[1:])
+}
+
+// skipNotes reads the lines after Options.LastLine, of which cells is the first. It warns about a row among them, since
+// the flag may be left over from a shorter file.
+func (f *csvFile) skipNotes(cells []string, line int) {
+	for err := error(nil); !errors.Is(err, io.EOF) && f.limit.N > 0; {
+		if filled(cells) > 1 && len(cells) >= len(withoutEmptyEnd(f.header)) {
+			f.options.warnOnce(diag.RowSkipped, "line %d looks like a row, but --last-line %d leaves it out, like all later lines", line, f.options.LastLine)
+			return
+		}
+		f.limit.N = rowBytesMax
+		if cells, line, err = f.reader.read(); err != nil && line == 0 {
+			return
+		}
+	}
+}

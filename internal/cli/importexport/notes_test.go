@@ -1,0 +1,111 @@
+package importexport
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/syncsh/syncsh/internal/diag"
+)
+
+// asFile returns options with which the input can be read twice, as a regular file can.
+func asFile(file string, o Options) Options {
+	o.Reopen = func() io.Reader { return strings.NewReader(file) }
+	return o
+}
+
+// manyRows exceeds the sample.
+const manyRows = sampleBytes / 8
+
+func TestNotesBelowTheRows(t *testing.T) {
+	const rows = `[{"a":"w","b":"x","c":""}] [{"a":"y","b":"z\nz","c":""}]`
+	for _, notes := range []string{
+		",,\n,,\nSource: survey,,\nRevised,,\n",
+		"\"---\"\nQuery: all\n\nRates, per year\nSee \"Methods\"\n",
+		"\"Two\nlines, here\",,\n,,\n",
+		"Source",
+	} {
+		if got := followAdvice(t, "a,b,c\nw,x,\ny,\"z\nz\",\n"+notes, Options{}, "--last-line 4"); got != rows {
+			t.Errorf("%q: got %s, want %s", notes, got, rows)
+		}
+	}
+	const titled = "Source,Office\nUpdated,today\n\nland,town,n\nPeru,Lima,1\nMali,Gao,2\nCuba,Moa,3\n\nProvisional\n"
+	if got := followAdvice(t, titled, Options{}, "--header-line 4 --last-line 7 --type 'n=number'"); !strings.HasSuffix(got, `"n":3}]`) {
+		t.Errorf("got %s, want three rows", got)
+	}
+}
+
+// Notes far below the sample prevent the import of a file, and stop that of a pipe before their first line.
+func TestLateNotes(t *testing.T) {
+	file := "name,town\n" + strings.Repeat("ann,Bonn\n", manyRows) + "\nSource,\nRevised,\n"
+	flag := fmt.Sprint("--last-line ", manyRows+1)
+	if got := followAdvice(t, file, asFile(file, Options{}), flag); strings.Count(got, "Bonn") != manyRows || !strings.HasSuffix(got, `"Bonn"}]`) {
+		t.Errorf("got ...%s, want all rows and no notes", got[len(got)-100:])
+	}
+	stop := fmt.Sprintf(`! line %d: the lines from %[1]d on look like notes, such as "Source"; if they are rows, pass --keep-sparse; otherwise %s leaves them out`, manyRows+3, flag)
+	if got := readRows(strings.NewReader(file), Options{}); !strings.HasSuffix(got, `"Bonn"}] `+stop) {
+		t.Errorf("got ...%s, want rows and then %s", got[len(got)-200:], stop)
+	}
+	checkRows(t, []rowsCase{
+		{file, Options{From: manyRows + 3}, stop},
+		{file, Options{From: manyRows + 3, LastLine: manyRows + 1}, ""},
+	})
+}
+
+func TestSparseRowsThatAreNoNotes(t *testing.T) {
+	const full, sparse = `[{"a":"x","b":"y"}] `, `[{"a":"s","b":""}] `
+	cases := []rowsCase{
+		{"a,b\nx,y\ns,\ns,\nx,y\ns,\n", Options{}, full + sparse + sparse + full + sparse},
+		{"a,b\ns,\ns,\n", Options{}, sparse + sparse},
+		{"a,b\nx,y\ns,\n", Options{KeepsSparse: true}, full + sparse},
+		{"a,b\nx,y\ns,\nnote\n", Options{LastLine: 3}, full + sparse},
+		{"a,b\nx,y\n" + strings.Repeat("s,\n", noteLinesMax+5), Options{}, full + strings.Repeat(sparse, noteLinesMax+5)},
+		{"a\nx\ns\n", Options{}, `[{"a":"x"}] [{"a":"s"}]`},
+		// A blank line sets notes apart from rows that look alike.
+		{"a,b\ns,\nx,y\n\nSource,\n", Options{}, "! nothing was imported, because the lines from 5 on look like notes"},
+		// An open quote may have swallowed rows.
+		{"a,b\nx,y\ns,\n\"x,y\nx,y\n", Options{}, `! line 4: extraneous or missing "`},
+	}
+	for i := range cases {
+		cases[i].want = strings.TrimSpace(cases[i].want)
+	}
+	checkRows(t, cases)
+}
+
+// A --last-line that is left over from a shorter file drops no row silently.
+func TestRowAfterTheLastLine(t *testing.T) {
+	checkNotes(t, Options{LastLine: 2}, map[string]string{
+		"a,b\nx,y\nSource,\n\"x\n": "",
+		"a,b\nx,y\nSource,\nv,w\n": "line 4 looks like a row, but --last-line 2 leaves it out",
+	})
+}
+
+// One error names the encoding, the notes, the types and the doubts, wherever they are.
+func TestOneErrorNamesEverything(t *testing.T) {
+	filler := strings.Repeat("lamp;31.12.2025;1,50 \x80\n", manyRows)
+	file := "Gr\xf6\xdfe;Tag;Betr\xe4ge\n" + filler + "Caf\xe9;08.11.2025;1.200,00 \x80\na;31.12.2025;2,00 \x80;\nQuelle: Amt\n"
+	flags := fmt.Sprintf("--last-line %d --type 'Tag=time,Beträge=amount' --decimal , --date-order dmy", manyRows+3)
+	for _, o := range []Options{{}, asFile(file, Options{})} {
+		got := readExactly(strings.NewReader(file), o)
+		if !strings.Contains(got, `"Gr\xf6\xdfe" in line 1 is not UTF-8`) || !strings.Contains(got, "has 4 cells") || !strings.HasSuffix(got, "then add: "+flags) {
+			t.Errorf("got %s\nwant the encoding, the shifted row and the flags %s", got, flags)
+		}
+	}
+	converted := strings.NewReplacer("\xf6", "ö", "\xdf", "ß", "\xe4", "ä", "\xe9", "é", "\x80", "€").Replace(file)
+	got := followAdvice(t, converted, Options{Ignore: []diag.Code{diag.RowAltered}}, flags)
+	if want := `[{"Größe":"Café","Tag":1762560000,"Beträge":1200}]`; !strings.Contains(got, want) || strings.Contains(got, "! ") {
+		t.Errorf("got ...%s, want %s and no error", got[len(got)-300:], want)
+	}
+}
+
+// A late accent prevents the import of a file that needs no other flag. A title's doesn't.
+func TestLateAccent(t *testing.T) {
+	for _, file := range []string{
+		"name,town\n" + strings.Repeat("ann,Bonn\n", manyRows) + "bob,K\xf6ln\n",
+		strings.Repeat(`{"town":"Bonn"}`+"\n", manyRows+1) + "{\"town\":\"K\xf6ln\"}",
+	} {
+		checkRows(t, []rowsCase{{file, asFile(file, Options{}), fmt.Sprintf(`! nothing was imported, because "K\xf6ln" in line %d is not UTF-8`, manyRows+2)}})
+	}
+	checkRows(t, []rowsCase{{"St\xe4dte\n\na,b\nx,y\n", Options{}, `[{"a":"x","b":"y"}]`}})
+}

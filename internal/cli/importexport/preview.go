@@ -1,0 +1,131 @@
+package importexport
+
+// This file reads ahead of an import, to find the reasons to refuse its input before the first row.
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"unicode/utf8"
+
+	"golang.org/x/text/encoding/charmap"
+)
+
+// adviceBytesMax is how much of a refused input is read, so that the advised flags fit more than its sample.
+const adviceBytesMax = 16 << 20
+
+// A preview is what is known about the input before the import begins.
+type preview struct {
+	file   io.Reader        // the input, from its start
+	reopen func() io.Reader // returns the same again; nil for a pipe
+	sample []byte           // the first sampleBytes
+	text   []byte           // the sample, or what readOn has read
+	isCut  bool             // the input may continue after text
+}
+
+func newPreview(file io.Reader, sample []byte) *preview {
+	sample = bytes.Clone(sample) // reading on overwrites it
+	return &preview{file: file, sample: sample, text: sample, isCut: len(sample) == sampleBytes}
+}
+
+// refusal runs a check. If that fails, it reads on and repeats the check, so that the error names all that is wrong.
+// The input is then consumed.
+func (p *preview) refusal(o *Options, check func(*preview, *Options) error) error {
+	err := check(p, o)
+	if err == nil || !p.isCut {
+		return err
+	}
+	text, readErr := io.ReadAll(io.LimitReader(p.file, adviceBytesMax))
+	if readErr != nil {
+		return errors.Join(err, readErr)
+	}
+	p.text = text
+	p.isCut = len(text) == adviceBytesMax
+	return cmp.Or(check(p, o.trial()), err)
+}
+
+// wholeLines returns the text without a last line that may be cut off.
+func (p *preview) wholeLines() []byte {
+	if p.isCut {
+		return p.text[:bytes.LastIndexByte(p.text, '\n')+1]
+	}
+	return p.text
+}
+
+// open returns as many lines as can be read without consuming the input, and reports whether those are all.
+func (p *preview) open() (lines io.Reader, isWhole bool) {
+	if p.isCut && p.reopen != nil {
+		return p.reopen(), true
+	}
+	return bytes.NewReader(p.wholeLines()), !p.isCut
+}
+
+// A survey is the result of a quick pass over the lines of a preview.
+type survey struct {
+	invalidLine int    // the first that is not UTF-8, or 0
+	invalidWord string // in that line
+	lastLine    []byte // the last that has more than delimiters; nil if the end of the input is unknown
+}
+
+// survey checks the encoding of the lines from first to last, which is 0 for all. A resumed import is not surveyed.
+func (p *preview) survey(first, last int, o *Options) (s survey) {
+	if o.From > 0 || bytes.IndexByte(p.sample, 0) >= 0 { // checkHeader explains a binary file
+		return s
+	}
+	file, isWhole := p.open()
+	lines := bufio.NewScanner(file)
+	lines.Buffer(make([]byte, sampleBytes), rowBytesMax)
+	for n := 1; (last == 0 || n <= last) && lines.Scan(); n++ {
+		line := lines.Bytes()
+		if s.invalidLine == 0 && n >= first && !utf8.Valid(line) {
+			s.invalidLine = n
+			s.invalidWord = invalidWord(string(line))
+		}
+		if bytes.ContainsFunc(line, isContent) {
+			s.lastLine = append(s.lastLine[:0], line...)
+		}
+	}
+	if !isWhole || lines.Err() != nil { // the import reports the error at its row
+		s.lastLine = nil
+	}
+	return s
+}
+
+func (s survey) encodingAdvice() string {
+	return fmt.Sprintf(`%.40q in line %d is not UTF-8; save a sheet as "CSV UTF-8", or convert the file from its encoding, as in 'iconv -f WINDOWS-1252 -t UTF-8'`,
+		s.invalidWord, s.invalidLine)
+}
+
+func isContent(r rune) bool { return !strings.ContainsRune(delimiters+` "`, r) }
+
+func invalidWord(line string) string {
+	for word := range strings.FieldsFuncSeq(line, func(r rune) bool { return !isContent(r) }) {
+		if !utf8.ValidString(word) {
+			return word
+		}
+	}
+	return line
+}
+
+// adviseEncoding advises a conversion if the survey has found invalid text. It then returns the preview as it would be after
+// the most common one, so that the other advice can be given too. No row is ever read that way.
+func (p *preview) adviseEncoding(s survey, a *advice) *preview {
+	if s.invalidLine == 0 {
+		return p
+	}
+	a.explain("%s", s.encodingAdvice())
+	converted := *p
+	converted.text = nil
+	for line := range bytes.Lines(p.text) {
+		if !utf8.Valid(line) {
+			line, _ = charmap.Windows1252.NewDecoder().Bytes(line) // it has a character for every byte
+		}
+		converted.text = append(converted.text, line...)
+	}
+	converted.sample = converted.text[:min(len(converted.text), sampleBytes)]
+	return &converted
+}

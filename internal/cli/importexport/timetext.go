@@ -1,0 +1,252 @@
+package importexport
+
+// This file splits a cell into a date, a time of day and a zone. It decides nothing that the cell leaves open.
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+	"unicode"
+)
+
+// timeBytesMax exceeds the longest time, which is JavaScript's with the name of its zone.
+const timeBytesMax = 100
+
+var (
+	errNoTime = errors.New("expected a date such as 2026-03-04, 4.3.2026 or 4 Mar 2026, with English names, and any time of day after it")
+	errNoDate = errors.New("the calendar has no such date")
+)
+
+// A writtenTime is a date and time as a cell has them.
+type writtenTime struct {
+	days      [len(DateOrders)]time.Time // the date in each order, at midnight in UTC
+	fits      [len(DateOrders)]bool      // whether the calendar has that date
+	separator byte                       // follows the first number, if the order matters; otherwise 0
+	shortYear bool                       // the year has two digits, so its century in days means nothing
+
+	hasClock     bool
+	clock        time.Duration
+	hasOffset    bool
+	offset       time.Duration
+	abbreviation string // of a zone, such as CET
+}
+
+// splitTime reads a cell. order is one of DateOrders, or empty.
+func splitTime(text, order string) (w writtenTime, err error) {
+	if len(text) > timeBytesMax {
+		return w, errNoTime
+	}
+	date := text
+	if colon := strings.IndexByte(text, ':'); colon >= 0 {
+		start := len(strings.TrimRight(text[:colon], digits))
+		if colon-start > 2 { // web servers put a colon after the year
+			start = colon + 1
+		}
+		year, err := w.readClock(text[start:])
+		if err != nil {
+			return w, err
+		}
+		date = text[:start] + year
+	}
+	return w, w.readDate(date, order)
+}
+
+const digits = "0123456789"
+
+// readClock reads a time of day and the words after it. It returns the year if that is among them, as C's ctime writes it.
+func (w *writtenTime) readClock(text string) (year string, err error) {
+	rest := strings.TrimLeft(text, digits+":.,")
+	layout := "15:04"
+	if strings.Count(text[:len(text)-len(rest)], ":") > 1 {
+		layout = "15:04:05" // which accepts a fraction
+	}
+	t, err := time.Parse(layout, text[:len(text)-len(rest)])
+	if err != nil {
+		return "", errNoTime
+	}
+	w.hasClock = true
+	w.clock = t.Sub(time.Date(0, time.January, 1, 0, 0, 0, 0, time.UTC))
+	rest, _, hasZoneName := strings.Cut(rest, " (")
+	for word := range strings.FieldsSeq(rest) {
+		switch upper := strings.ToUpper(word); {
+		case (upper == "AM" || upper == "A.M.") && t.Hour() <= 12:
+			w.clock %= 12 * time.Hour
+		case (upper == "PM" || upper == "P.M.") && t.Hour() <= 12:
+			w.clock = w.clock%(12*time.Hour) + 12*time.Hour
+		case len(word) == 4 && isDigits(word) && year == "":
+			year = word
+		case !w.readZone(upper):
+			return "", errNoTime
+		}
+	}
+	if hasZoneName && !w.hasOffset {
+		return "", errNoTime
+	}
+	return year, nil
+}
+
+// offsetLayouts has the layouts of an offset by their lengths.
+var offsetLayouts = map[int]string{3: "-07", 5: "-0700", 6: "-07:00", 9: "-07:00:00"}
+
+// readZone reads an offset or an abbreviation in capitals, and reports whether word is one.
+func (w *writtenTime) readZone(word string) bool {
+	if isAbbreviation(word) && word != "UTC" && word != "GMT" {
+		w.abbreviation = word
+		return true
+	}
+	offset := strings.TrimPrefix(strings.TrimPrefix(word, "UTC"), "GMT")
+	if offset == "" || word == "Z" {
+		w.hasOffset = true
+		return w.offset == 0
+	}
+	t, err := time.Parse(offsetLayouts[len(offset)], offset)
+	if err != nil || (w.hasOffset && w.offset != 0) {
+		return false
+	}
+	_, seconds := t.Zone()
+	w.hasOffset = true
+	w.offset = time.Duration(seconds) * time.Second
+	return true
+}
+
+func isAbbreviation(word string) bool {
+	return len(word) >= 3 && len(word) <= 5 && strings.Trim(word, "ABCDEFGHIJKLMNOPQRSTUVWXYZ") == ""
+}
+
+func isDigits(text string) bool { return strings.TrimLeft(text, digits) == "" }
+
+// The layouts of a date whose parts are separated by single spaces. The numeric ones are in the order of DateOrders.
+var (
+	numericLayouts      = [...]string{"2 1 2006", "1 2 2006", ""}
+	shortNumericLayouts = [...]string{"2 1 06", "1 2 06", "06 1 2"}
+	namedLayouts        = []string{"2 Jan 2006", "Jan 2 2006", "2006 Jan 2"}
+	shortNamedLayouts   = []string{"2 Jan 06", "Jan 2 06"}
+)
+
+func (w *writtenTime) readDate(text, order string) error {
+	parts := dateParts(text)
+	if len(parts) == 1 && len(parts[0]) == 8 && (parts[0][:2] == "19" || parts[0][:2] == "20") { // ISO 8601's 20260304
+		parts = []string{parts[0][:4], parts[0][4:6], parts[0][6:]}
+	}
+	if len(parts) != 3 {
+		return errNoTime
+	}
+	date := strings.Join(parts, " ")
+	w.shortYear = !slices.ContainsFunc(parts, func(part string) bool { return len(part) == 4 })
+	switch isNumeric := isDigits(parts[0]) && isDigits(parts[1]); {
+	case isNumeric && len(parts[0]) == 4:
+		return w.setDay(date, "2006 1 2")
+	case isNumeric:
+		w.separator = text[strings.Index(text, parts[0])+len(parts[0])]
+		return w.setDays(date)
+	case !w.shortYear:
+		return w.setDay(date, namedLayouts...)
+	case order == OrderYMD:
+		return w.setDay(date, "06 Jan 2")
+	}
+	return w.setDay(date, shortNamedLayouts...)
+}
+
+// setDay sets a date that is the same in any order.
+func (w *writtenTime) setDay(date string, layouts ...string) error {
+	for _, layout := range layouts {
+		if day, err := time.Parse(layout, date); err == nil {
+			w.days = [...]time.Time{day, day, day}
+			w.fits = [...]bool{true, true, true}
+			return nil
+		}
+	}
+	return errNoDate
+}
+
+func (w *writtenTime) setDays(date string) error {
+	layouts := numericLayouts
+	if w.shortYear {
+		layouts = shortNumericLayouts
+	}
+	for i, layout := range layouts {
+		if layout != "" {
+			day, err := time.Parse(layout, date)
+			w.days[i] = day
+			w.fits[i] = err == nil
+		}
+	}
+	if !slices.Contains(w.fits[:], true) {
+		return errNoDate
+	}
+	return nil
+}
+
+// dateParts returns the numbers of a date, and the abbreviation of its month if it has a name. It returns nil if the text
+// has anything that is not a part of dates.
+func dateParts(text string) []string {
+	parts := make([]string, 0, 3)
+	for text != "" {
+		rest := strings.TrimLeft(text, digits)
+		isNumber := len(rest) < len(text)
+		if !isNumber {
+			rest = strings.TrimLeftFunc(text, unicode.IsLetter)
+		}
+		switch word := text[:len(text)-len(rest)]; {
+		case isNumber:
+			parts = append(parts, word)
+		case word == "":
+			return nil
+		case dateWords()[strings.ToLower(word)] == monthName:
+			parts = append(parts, word[:3])
+		case dateWords()[strings.ToLower(word)] != filler:
+			return nil
+		}
+		text = strings.TrimLeft(rest, "-/.,: ")
+	}
+	return parts
+}
+
+type dateWord int
+
+const (
+	monthName dateWord = iota + 1
+	filler             // adds nothing to the date
+)
+
+// dateWords returns the words that a date may have, in lower case.
+var dateWords = sync.OnceValue(func() map[string]dateWord {
+	words := map[string]dateWord{"sept": monthName}
+	for _, word := range []string{"t", "at", "of", "st", "nd", "rd", "th", "年", "月", "日"} {
+		words[word] = filler
+	}
+	add := func(name string, kind dateWord) {
+		words[strings.ToLower(name)] = kind
+		words[strings.ToLower(name[:3])] = kind
+	}
+	for month := time.January; month <= time.December; month++ {
+		add(month.String(), monthName)
+	}
+	for day := time.Sunday; day <= time.Saturday; day++ {
+		add(day.String(), filler)
+	}
+	return words
+})
+
+// orders returns those of DateOrders that the date can have.
+func (w *writtenTime) orders() (orders []string) {
+	for i, fits := range w.fits {
+		if fits {
+			orders = append(orders, DateOrders[i])
+		}
+	}
+	return orders
+}
+
+// onlyDay returns the date if it is the same in all orders that it can have.
+func (w *writtenTime) onlyDay() (only time.Time, ok bool) {
+	only = w.days[slices.Index(w.fits[:], true)]
+	for i, day := range w.days {
+		if w.fits[i] && !day.Equal(only) {
+			return only, false
+		}
+	}
+	return only, true
+}
