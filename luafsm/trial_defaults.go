@@ -1,7 +1,6 @@
 package luafsm
 
 import (
-	"reflect"
 	"slices"
 
 	lua "github.com/yuin/gopher-lua"
@@ -36,7 +35,7 @@ func (m *Machine) defaultsOf(def *definition) func() defaults {
 		d = defaults{map[string]bool{}, map[string]bool{}, map[string]string{}, map[ast.Expr]bool{}}
 		for _, s := range scripts {
 			if src, failed := Parse(s); failed == nil {
-				eachNode(reflect.ValueOf(src.Chunk), d.note)
+				nodeVisitor(d.note).statements(src.Chunk)
 			}
 		}
 		return d
@@ -143,27 +142,4 @@ func (d defaults) fieldOf(e ast.Expr) string {
 		return d.fieldOf(e.Object) + eachEntry
 	}
 	return ""
-}
-
-// eachNode visits a syntax tree, each node before those below it.
-func eachNode(v reflect.Value, visit func(node any)) {
-	switch v.Kind() {
-	case reflect.Interface:
-		eachNode(v.Elem(), visit)
-	case reflect.Pointer:
-		if !v.IsNil() {
-			visit(v.Interface())
-			eachNode(v.Elem(), visit)
-		}
-	case reflect.Slice:
-		for i := range v.Len() {
-			eachNode(v.Index(i), visit)
-		}
-	case reflect.Struct:
-		for field, value := range v.Fields() {
-			if field.IsExported() {
-				eachNode(value, visit)
-			}
-		}
-	}
 }
