@@ -100,7 +100,7 @@ func completeReport(t *luafsm.Trial, scripts []command.Script, report []string, 
 	for _, s := range scripts {
 		all.AddUnknownCodes(s.Name)
 	}
-	all.Add(spareDeployed(t, ownWarnings(t, scripts, cache))...)
+	all.Add(spareDeployed(t, withoutLostSchemas(ownWarnings(t, scripts, cache), report))...)
 	all.Add(hiddenRequires(scripts, t.After, cache)...)
 	all.Add(brokenCalls(t, cache)...)
 	all.Add(changedPcalls(t, cache)...)

@@ -71,6 +71,8 @@ var riskySources = map[string]string{
 	"no-migrate":       strings.Replace(shopSource, `{schema`, `{version = 2, schema`, 1),
 	"init-mismatch":    strings.Replace(shopSource, "self.rows = {}", "self.rows = 5", 1),
 	"schema-lost":      strings.Replace(shopSource, `{schema = "Shop"}`, `{}`, 1),
+	"idle-rule":        shopSource + "---@param n integer > 0\nfunction Shop.query:first(n) end\n",
+	"unmigrated-field": strings.Replace(shopSource, "self.rows = {}", `self.rows = {} after(60, "offer")`, 1),
 	"broken-timer":     shopHead + shopCount,
 	"broken-call":      shopHead + shopTimers,
 }

@@ -15,6 +15,9 @@ type Definition struct {
 	Schema string // the class that its option names, or ""
 }
 
+// UncheckedClass begins the fault of a class that describes an object without a schema.
+const UncheckedClass = "nothing checks the fields of "
+
 // condition matches a remark that begins like a constraint: with a comparison, or with a range such as 1..5 or [1, 5].
 var condition = lazyregexp.New(`^\(?\s*(?:[<>]=?|[~!=]=|≤|≥|≠)\s*[-\d"']|^\(?\s*-?\d[\d.]*\s*\.\.|^[(\[]\s*-?\d[\d.]*\s*,\s*-?\d[\d.]*\s*[)\]]`)
 
@@ -129,7 +132,7 @@ func (c *checker) idleClass(s *script, object Definition) {
 		}
 		isNamesake := r.attached(class) && slices.Contains(words(s.codeAt(object.Line)), class.name)
 		if isNamesake || slices.ContainsFunc(class.parents, isEditorParent) {
-			c.report(s, class.position, "nothing checks the fields of %s; give the object %s the option schema = %[1]q", class.name, object.Object)
+			c.report(s, class.position, UncheckedClass+"%s; give the object %s the option schema = %[1]q", class.name, object.Object)
 		}
 	}
 }
