@@ -21,12 +21,23 @@ type routine struct {
 	probed    *probed // nil unless it is observed
 }
 
+// An instruction points to those that may follow it, so the dispatch loop needs neither an index nor a bounds check.
 type instruction struct {
 	op      uint8
 	a, b, c uint8
-	jump    int32  // relative to the next instruction; for opClosure, the function's index
-	kb, kc  *value // constants that replace the registers b and c
+	pc      int32        // the value of frame.pc while it runs
+	next    *instruction // runs next, unless a branch is taken
+	target  *instruction // runs next if the branch is taken
+	kb, kc  *value       // constants that replace the registers b and c
 	site    *site
+}
+
+// branch returns the instruction that follows a test, given the test's outcome.
+func (in *instruction) branch(taken bool) *instruction {
+	if taken {
+		return in.target
+	}
+	return in.next
 }
 
 // operands returns the values of b and c.
@@ -43,7 +54,8 @@ func (in *instruction) operands(r *[window]value) (b, c *value) {
 // A site is one instruction's inline cache. It never refers to a table or a closure, which
 // would keep garbage alive.
 type site struct {
-	field state.Field // opGetField and opSetField
+	field    state.Field // opGetField and opSetField
+	isMethod bool        // some object has a method with the field's name
 
 	// fn is the expected callee for a call instruction. For a field access, it is the
 	// string method of the same name.
@@ -51,6 +63,9 @@ type site struct {
 	intrinsic intrinsic // fn's fast path
 	callee    *routine  // the Lua function that was called last
 	inChunk   bool      // the call is in the code of a Thread; see refuseSurplus
+
+	shortcut  *shortcut // of the first Go function that the site has called; may be nil
+	hasCalled bool      // the site has called a Go function
 
 	record *state.Template // shape built by a table constructor
 	tried  bool            // the site has already tried to build the record template
@@ -111,17 +126,14 @@ func (m *interp) decode(p *lua.FunctionProto) *routine {
 	code := make([]instruction, len(p.Code))
 	for pc, word := range p.Code {
 		w, in := luacode.Instruction(word), &code[pc]
-		*in = instruction{op: uint8(w.Op()), a: uint8(w.A()), b: uint8(w.B()), c: uint8(w.C())}
+		*in = instruction{op: uint8(w.Op()), a: uint8(w.A()), b: uint8(w.B()), c: uint8(w.C()), pc: int32(pc + 1)}
 		switch in.op {
 		case opLoadK:
 			in.kb = &constants[w.Bx()]
 			loaded[in.a], _ = in.kb.ref.(*lua.LFunction)
 		case opGetGlobal, opSetGlobal:
 			in.kb = &constants[w.Bx()]
-		case opClosure:
-			in.jump = int32(w.Bx())
-		case opJump, opForPrep, opForLoop:
-			in.jump = int32(w.Jump())
+		case opClosure, opJump, opForPrep, opForLoop: // these have no operands b and c
 		case opCall, opTailCall:
 			in.site = &site{inChunk: p.SourceName == command.ChunkName}
 			if fast := intrinsics[loaded[in.a]]; fast != nil {
@@ -136,11 +148,9 @@ func (m *interp) decode(p *lua.FunctionProto) *routine {
 			}
 		}
 		switch in.op {
-		case opEqual, opLess, opLessEqual, opTest, opTestSet, opForIn: // these also perform the jump instruction that follows them
-			in.jump = int32(1 + luacode.Instruction(p.Code[pc+1]).Jump())
 		case opGetTable:
 			if name, ok := fieldName(in.kc); ok {
-				in.op, in.site = opGetField, &site{field: state.NewField(name), fn: stringMethods[name]}
+				in.op, in.site = opGetField, &site{field: state.NewField(name), isMethod: m.Names[name], fn: stringMethods[name]}
 			}
 		case opSetTable:
 			if name, ok := fieldName(in.kb); ok && !m.Names[name] { // a method's name takes the slow path, since the field might hide the method
@@ -151,12 +161,43 @@ func (m *interp) decode(p *lua.FunctionProto) *routine {
 			in.disableFastPath()
 		}
 	}
+	link(p, code, code)
 	return &routine{p, code, int(p.NumParameters), int(p.NumUsedRegisters), p.IsVarArg != 0, nil}
+}
+
+// link points the instructions of code, which is decoded from p, at their successors in to.
+func link(p *lua.FunctionProto, code, to []instruction) {
+	at := func(pc int) *instruction {
+		if pc >= len(to) { // follows the last return
+			return nil
+		}
+		return &to[pc]
+	}
+	for pc, word := range p.Code {
+		w, in := luacode.Instruction(word), &code[pc]
+		in.next = at(pc + 1)
+		switch in.op {
+		case opLoadBool:
+			in.next = at(pc + 1 + w.C())
+		case opClosure: // pseudo-instructions name its upvalues
+			in.next = at(pc + 1 + int(p.FunctionPrototypes[w.Bx()].NumUpvalues))
+		case opJump, opForPrep, opForLoop:
+			in.target = at(pc + 1 + w.Jump())
+		case opEqual, opLess, opLessEqual, opTest, opTestSet, opForIn: // these also perform the jump instruction that follows them
+			in.next = at(pc + 2)
+			in.target = at(pc + 2 + luacode.Instruction(p.Code[pc+1]).Jump())
+		}
+	}
 }
 
 // noFastPaths reports whether a test has disabled the fast paths. Under quirk.NoHeadroom they
 // stay, since they then determine where the stack overflows.
 func (m *interp) noFastPaths() bool { return m.Store.NoFastPaths && !m.Bounds.Has(quirk.NoHeadroom) }
+
+// takesShortcuts reports whether a fast path may stand in for a Go function at one time and not at another.
+func (m *interp) takesShortcuts() bool {
+	return !m.Store.NoFastPaths && !m.Bounds.Has(quirk.NoHeadroom)
+}
 
 func (in *instruction) disableFastPath() {
 	switch in.op {

@@ -8,8 +8,8 @@ import (
 )
 
 // general is the slow path: it executes an instruction with any operands, and returns the
-// jump distance. It may call Lua code, which may reallocate the stack.
-func (m *interp) general(f *frame, in *instruction) (jump int) {
+// next one. It may call Lua code, which may reallocate the stack.
+func (m *interp) general(f *frame, in *instruction) *instruction {
 	a := f.base + int(in.a)
 	b, c := in.operands((*[window]value)(m.stack[f.base:]))
 	var result lua.LValue
@@ -30,20 +30,13 @@ func (m *interp) general(f *frame, in *instruction) (jump int) {
 		} else {
 			m.L.SetTable(m.box(&m.stack[a]), m.box(b), m.box(c))
 		}
-	case opSetUpvalue:
-		u := f.fn.Upvalues[in.b]
-		if open, ok := u.Value().(*openVariable); ok {
-			m.stack[open.at] = m.stack[a]
-		} else {
-			u.SetValue(m.box(&m.stack[a]))
-		}
 	case opEqual, opLess, opLessEqual:
 		return in.branch(m.compare(in.op, m.box(b), m.box(c)) == (in.a != 0))
 	case opClose:
 		m.closeVariables(a)
 	case opClosure:
-		closure := m.closure(f, f.fn.Proto.FunctionPrototypes[in.jump])
-		result, jump = closure, len(closure.Upvalues)
+		p := f.fn.Proto
+		result = m.closure(f, p.FunctionPrototypes[luacode.Instruction(p.Code[f.pc-1]).Bx()])
 	case opNegate, opLen:
 		result = m.operator(operatorFunctions[in.op], m.box(b), lua.LNil)
 	default:
@@ -52,7 +45,7 @@ func (m *interp) general(f *frame, in *instruction) (jump int) {
 	if result != nil {
 		m.stack[a].set(result)
 	}
-	return jump
+	return in.next
 }
 
 // operatorFunctions implement the arithmetic instructions for operands that need a conversion, a
@@ -101,14 +94,6 @@ func (m *interp) compare(op uint8, a, b lua.LValue) bool {
 	return lua.LVAsBool(m.operator(lessEqualMeta, a, b))
 }
 
-// plainTable returns the table in v if an assignment to it needs no metamethod and is allowed.
-func (m *interp) plainTable(v *value) *state.Table {
-	if t, ok := state.TableOf(v.ref); ok && t.Store() == m.Store && t.Metatable() == nil {
-		return t
-	}
-	return nil
-}
-
 // closure creates a Lua function from p. The current instruction is followed by one
 // pseudo-instruction per upvalue, which names the variable to capture.
 func (m *interp) closure(f *frame, p *lua.FunctionProto) *lua.LFunction {
@@ -134,12 +119,16 @@ func (m *interp) iterate(at, n int) bool {
 	mayShortcut := generator != nil && n <= 2 && m.stepsLeft >= charge.IterSteps
 	if t, ok := state.TableOf(s[1].ref); ok && mayShortcut && !m.noFastPaths() {
 		if generator == ipairsNext && s[2].ref == nil {
-			if v := t.Item(m.View, s[2].n+1); v != nil {
+			switch v := t.Item(m.View, s[2].n+1); {
+			case v != nil && !isNil(v):
 				m.stepsLeft -= charge.LookupSteps
 				s[2].n++
 				s[3].setNumber(s[2].n)
 				s[4].set(v)
 				return true
+			case v != nil && m.takesShortcuts():
+				m.stepsLeft -= charge.LookupSteps
+				return false
 			}
 		} else if it := traversalOf(generator); it != nil && it.table == t && s[2].is(it.last) && !it.ended {
 			m.Key(it.last)
@@ -165,6 +154,10 @@ func (m *interp) iterate(at, n int) bool {
 func (v *value) is(w lua.LValue) bool {
 	if n, ok := w.(lua.LNumber); ok {
 		return v.ref == nil && v.n == float64(n)
+	}
+	if s, ok := w.(lua.LString); ok {
+		text, ok := v.ref.(lua.LString)
+		return ok && text == s
 	}
 	return v.ref == w
 }

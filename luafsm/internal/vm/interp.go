@@ -14,7 +14,7 @@ import (
 //
 // This file implements the stack and calls. code.go decodes functions, loop.go executes
 // them, general.go has the instructions' slow paths, and frames.go inspects the call stack.
-// probe.go lets traces and coverage observe it.
+// access.go, intrinsics.go and shortcuts.go have fast paths. probe.go lets traces and coverage observe it.
 //
 // Only one goroutine may use an interp. No result or charge may depend on its caches: each fast
 // path charges the same as the slow path, and falls back to it to raise errors. A fast path
@@ -76,8 +76,10 @@ func (v *value) stored() lua.LValue {
 	return state.Number(v.n)
 }
 
-func (v *value) isNil() bool {
-	_, is := v.ref.(*lua.LNilType)
+func (v *value) isNil() bool { return isNil(v.ref) }
+
+func isNil(v lua.LValue) bool {
+	_, is := v.(*lua.LNilType)
 	return is
 }
 
@@ -104,14 +106,16 @@ type frame struct {
 // operator, that calls Lua but was not itself called as a Lua function.
 var goFrame = internalFunction(nil)
 
-// pushGo adds a frame for a Go function, which may use the headroom beyond callDepthMax.
-func (m *interp) pushGo(fn *lua.LFunction) { m.push(fn, m.goCallsMax) }
-
-// push adds a frame, unless the stack has reached the given number of frames.
-func (m *interp) push(fn *lua.LFunction, limit int) *frame {
-	if m.calls >= limit {
+// pushGo adds a frame for a Go function, which may use the headroom beyond CallDepthMax.
+func (m *interp) pushGo(fn *lua.LFunction) {
+	if m.calls >= m.goCallsMax {
 		m.Raise(ErrStack)
 	}
+	m.push(fn)
+}
+
+// push adds a frame. The caller has checked the limit.
+func (m *interp) push(fn *lua.LFunction) *frame {
 	f := &m.frames[m.calls]
 	m.calls++
 	f.fn = fn
@@ -171,7 +175,10 @@ func (m *interp) forgetCalls() {
 }
 
 func (m *interp) forgetReplaced(from int) {
-	m.replaced = slices.Delete(m.replaced, from, len(m.replaced))
+	for i := from; i < len(m.replaced); i++ {
+		m.replaced[i] = Activation{}
+	}
+	m.replaced = m.replaced[:from]
 }
 
 // Call implements interpreter. Library functions expect only their own arguments on L's
@@ -317,6 +324,10 @@ func (m *interp) enter(code *routine, at, nargs int) (base int) {
 // Thread.owner can still find the call.
 func (m *interp) replace(f *frame) {
 	f.tails++
+	if f.tails == 1 {
+		m.replaced = append(m.replaced, m.activation(f))
+		return
+	}
 	own := m.replaced[f.replaced:]
 	i := slices.IndexFunc(own, func(a Activation) bool { return a.Fn.Proto == f.fn.Proto })
 	if i >= 0 || len(own) == replacedMax {

@@ -48,14 +48,19 @@ func (m *interp) typeOf(s *site, at, nargs int) int {
 	if nargs == 0 || (nargs > window && !m.Bounds.Has(quirk.NoHeadroom)) { // so many might not fit in the headroom
 		return m.callGo(s.fn, at, nargs)
 	}
-	kind := lua.LTNumber
-	if _, ok := state.TableOf(m.stack[at+1].ref); ok {
-		kind = lua.LTTable
-	} else if v := m.stack[at+1].ref; v != nil {
-		kind = v.Type()
-	}
-	m.stack[at].ref = typeNames[kind]
+	m.stack[at].ref = m.stack[at+1].typeName()
 	return 1
+}
+
+// typeName returns the result of Lua's type function.
+func (v *value) typeName() lua.LValue {
+	if v.ref == nil {
+		return typeNames[lua.LTNumber]
+	}
+	if _, ok := state.TableOf(v.ref); ok {
+		return typeNames[lua.LTTable]
+	}
+	return typeNames[v.ref.Type()]
 }
 
 func (m *interp) concat(s *site, at, nargs int) int {
@@ -98,12 +103,11 @@ func (m *interp) construct(s *site, at, nargs int) int {
 		return m.constructUncached(s, at, nargs)
 	}
 	m.ChargeTable()
-	var room [state.TemplateKeysMax]lua.LValue
-	values := room[:len(s.record.Keys)]
+	t := m.Store.StartRecord(s.record)
 	for i, slot := range s.record.Slots {
-		values[slot] = fields[2*i+1].stored()
+		t.Fill(slot, fields[2*i+1].stored())
 	}
-	m.stack[at].ref = m.Store.NewRecord(s.record, values)
+	m.stack[at].ref = t
 	m.chargeFields(nargs + 1)
 	return 1
 }
@@ -165,7 +169,7 @@ func (m *interp) constructList(s *site, at, nargs int) int {
 
 // newList returns a table with the given items. A short one without holes is built at once.
 func (m *interp) newList(items []value) *state.Table {
-	var short [4]lua.LValue
+	var short [8]lua.LValue
 	if len(items) <= len(short) && !slices.ContainsFunc(items, func(v value) bool { return v.isNil() }) {
 		for i := range items {
 			short[i] = items[i].stored()

@@ -50,8 +50,9 @@ func (m *interp) addProbes(r *routine) {
 	r.probed = &probed{code: r.code, before: before}
 	r.code = make([]instruction, len(r.code))
 	for pc := range r.code {
-		r.code[pc].op = opProbe
+		r.code[pc] = instruction{op: opProbe, pc: int32(pc + 1)}
 	}
+	link(r.proto, r.probed.code, r.code)
 }
 
 // probe reports the current instruction of f, and returns the one to execute.
@@ -66,7 +67,7 @@ func (m *interp) probe(f *frame, p *probed, end int) *instruction {
 		p.report(f, pc+i, end)
 		m.stack[f.base+int(move.a)] = m.stack[f.base+int(move.b)]
 	}
-	p.skip = instruction{op: opJump, jump: int32(in.c)}
+	p.skip = instruction{op: opJump, target: p.code[pc+int(in.c)].next}
 	return &p.skip
 }
 

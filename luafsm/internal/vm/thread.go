@@ -48,7 +48,7 @@ type Thread struct {
 	Observer Observer // nil except for a trace or coverage
 }
 
-// An objectHost answers the interpreter's questions about objects and scripts. No fast path calls it.
+// An objectHost answers the interpreter's questions about objects and scripts.
 type objectHost interface {
 	// MethodOf returns the method of the object whose state is t, or nil.
 	MethodOf(t *state.Table, name string) lua.LValue
