@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/quota"
 	"github.com/syncsh/syncsh/internal/test/effort"
 )
 
@@ -55,6 +56,47 @@ func TestStreaksChangeNoResultOrDigest(t *testing.T) {
 			}
 			if deferred.m.Digest() != eager.m.Digest() {
 				t.Fatalf("seed %d, entry %d: the digests differ", seed, entry)
+			}
+		}
+	}
+}
+
+// A streak holds back large results too. Those that a limit reduces, and the sessions that they evict, are the same
+// as if each result were written at once.
+func TestStreaksRespectTheLimitsOfResults(t *testing.T) {
+	for _, c := range []struct {
+		name         string
+		quota        float64
+		idleSessions int
+		sizeMax      int
+	}{
+		{"one result", 4 << 30, 0, 2 * resultBytesMax},
+		{"one session's results", 4 << 30, 0, resultBytesMax},
+		{"all results", quota.ShareBaseMin, 0, resultBytesMax},
+		{"all sessions", quota.ShareBaseMin, 50, resultBytesMax / 4},
+	} {
+		deferred, eager := newRig(t), newRig(t)
+		eager.m.Observe(func(uint64, []byte, *Outcome, Outcome) {})
+		var id uint64
+		for _, r := range []*rig{deferred, eager} {
+			r.set(command.DerivedQuota, c.quota)
+			r.mustDeploy("t.lua", sessionScript)
+			for range c.idleSessions + 1 {
+				id = r.openSession()
+				r.apply(sessionCall(id, command.SessionWindow, 0, "t", "inc")) // widens the ring
+			}
+		}
+		rnd := rand.New(rand.NewPCG(1, 0))
+		for entry := range uint64(3) {
+			var cmds [][]byte
+			for serial := 80*entry + 1; serial <= 80*entry+80; serial++ {
+				cmds = append(cmds, sessionCall(id, serial, serial/8, "t", "big", rnd.IntN(c.sizeMax)))
+			}
+			deferred.apply(cmds...)
+			eager.apply(cmds...)
+			if deferred.m.Digest() != eager.m.Digest() {
+				t.Errorf("at the limit for %s, the digests differ after entry %d", c.name, entry)
+				break
 			}
 		}
 	}
