@@ -75,7 +75,8 @@ func TestProbeMakesNoRequest(t *testing.T) {
 	_, input := withPortableModule(t, f)
 	input(`m.count()`)
 	before := len(f.Asked())
-	if input(`m.probe()`); len(f.Asked()) != before {
+	input(`m.probe()`)
+	if len(f.Asked()) != before {
 		t.Errorf("got the requests %v, want none", f.Asked()[before:])
 	}
 }
