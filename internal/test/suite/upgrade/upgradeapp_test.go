@@ -29,6 +29,10 @@ func TestUpgradeApplicationOfRelease(t *testing.T) {
 		t.Errorf("doctor lists a script:\n%s", report)
 	}
 
+	checkStep(t, "the text of a ledger's refusal", "Query `available`")
+	if got := c.Syncsh("call", "ledger", "available", "ann"); got != "100" {
+		t.Errorf("ann has %s available, want 100", got)
+	}
 	for _, command := range app.oldCommands() {
 		app.refused(command.refusal, command.before...)
 		checkStep(t, command.feature, command.advice)
@@ -85,7 +89,21 @@ type oldCommand struct {
 }
 
 func (app *oldApplication) oldCommands() []oldCommand {
-	return []oldCommand{}
+	importing := func(file string, flags ...string) []string {
+		return append([]string{"import", "shop", "set_price", file, "--type", "price=string"}, flags...)
+	}
+	return []oldCommand{
+		{
+			feature: "a CSV column of dates", advice: "`string` to keep the text", refusal: "--type",
+			before: importing("testdata/upgrade/dated.csv"),
+			after:  importing("testdata/upgrade/dated.csv", "--type", "since=string"),
+		},
+		{
+			feature: "a CSV file whose last rows", advice: "pass `--keep-sparse`", refusal: "--keep-sparse",
+			before: importing("testdata/upgrade/sparse.csv"),
+			after:  importing("testdata/upgrade/sparse.csv", "--keep-sparse"),
+		},
+	}
 }
 
 // checkStep checks that the changelog's step for a feature contains the advice that the test follows.
