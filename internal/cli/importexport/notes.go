@@ -58,7 +58,7 @@ func (f *csvFile) trackNotes(cells []string) {
 	switch {
 	case n.isOpen() && (isSparse || len(cells) < named): // a note may have a delimiter or a quote
 	case isSparse && looksNew && n.lastRow > 0:
-		n.first = record{f.line, []string{cells[0]}}
+		n.first = record{f.line, []string{strings.Join(cells, "")}}
 	default:
 		n.close()
 		n.hadSparse = n.hadSparse || isSparse
@@ -77,8 +77,13 @@ func (f *csvFile) trackNotes(cells []string) {
 	}
 }
 
-// isSparse reports whether a record that is not blank has only its first cell, and that is no row number.
+// isSparse reports whether a record that is not blank has only its first cell, and that is no row number. If a sheet has
+// empty columns before its table, the table's first cell counts too.
 func (f *csvFile) isSparse(cells []string) bool {
+	first := max(0, slices.IndexFunc(f.header, func(name string) bool { return name != "" }))
+	if first > 0 && first < len(cells) && isBlank(cells[:first]) && filled(f.header) > 1 {
+		return isBlank(cells[first+1:])
+	}
 	return cells != nil && isBlank(cells[1:]) && !(f.header[0] == "" && isDigits(cells[0]))
 }
 
@@ -152,7 +157,7 @@ func (l layout) adviseNotes(p *preview, s survey, o *Options, a *advice) *Option
 // mayEndNotes reports whether a line is anything but a whole row with several cells. Only then is it worth parsing the file twice.
 func (l layout) mayEndNotes(line []byte) bool {
 	cells, _, err := newCellReader(bytes.NewReader(line), &l, "").read()
-	return err != nil || len(cells) < len(withoutEmptyEnd(l.header)) || isBlank(cells[1:])
+	return err != nil || len(cells) < len(withoutEmptyEnd(l.header)) || filled(cells) < 2
 }
 
 // skipNotes reads the lines after Options.LastLine, of which cells is the first. It warns about a row among them, since

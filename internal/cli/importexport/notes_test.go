@@ -36,6 +36,19 @@ func TestNotesBelowTheRows(t *testing.T) {
 	}
 }
 
+// A sheet's table may begin in any column, and its notes with it.
+func TestNotesBesideEmptyColumns(t *testing.T) {
+	const file = ",,\n,name,town\n,ann,Bonn\n,bob,Gao\n,,\n,Source: survey,\n"
+	const rows = `[{"name":"ann","town":"Bonn"}] [{"name":"bob","town":"Gao"}]`
+	if got := followAdvice(t, file, Options{}, "--last-line 4"); got != rows {
+		t.Errorf("got %s, want %s", got, rows)
+	}
+	checkRows(t, []rowsCase{
+		{",a,b\n0,x,y\n1,s,\n", Options{}, `[{"a":"x","b":"y"}] [{"a":"s","b":""}]`},
+		{",a\n,x\n\n,y\n", Options{HeaderLine: 1}, `[{"a":"x"}] [{"a":"y"}]`},
+	})
+}
+
 // Notes far below the sample prevent the import of a file, and stop that of a pipe before their first line.
 func TestLateNotes(t *testing.T) {
 	file := "name,town\n" + strings.Repeat("ann,Bonn\n", manyRows) + "\nSource,\nRevised,\n"
