@@ -167,7 +167,7 @@ func reads(typ, text string, unit *columnUnit) bool {
 	case typeNumber, typeInteger:
 		return looksLikeNumber(text)
 	case typeTime:
-		_, err := splitTime(text, "")
+		_, err := splitTime(text)
 		return err == nil
 	case typeAmount, typeCents:
 		a, ok := splitAmount(text)

@@ -16,13 +16,14 @@ var sortableTime = lazyregexp.New(`^\d{4}-\d\d-\d\d([Tt ]\d\d:[\d:.,]+ ?([Zz]|UT
 
 // looksLikeDate leaves out what the type time reads, but other columns have too: versions, phone numbers and serial numbers.
 func looksLikeDate(cell string) bool {
-	w, err := splitTime(cell, "")
+	w, err := splitTime(cell)
 	if err != nil || isDigits(cell) {
 		return false
 	}
 	day, _ := w.onlyDay()
 	mayBeVersion := w.separator == '.' && w.shortYear && !w.hasClock && len(cell) < len("31.12.25")
-	return day.Year() >= 1800 && day.Year() < 2200 && w.separator != ' ' && !mayBeVersion
+	isUsualYear := (day.Year() >= 1800 && day.Year() < 2200) || day.Year() == 9999 // which databases write for "never"
+	return isUsualYear && w.separator != ' ' && !mayBeVersion
 }
 
 func isUnsortableDate(cell string) bool {
@@ -48,7 +49,7 @@ type orderEvidence struct {
 
 // add notes a cell, unless no flag makes it readable.
 func (tf *timeFlags) add(cell string) {
-	w, err := splitTime(cell, tf.format.Order)
+	w, err := splitTime(cell)
 	if err != nil {
 		return
 	}
@@ -114,7 +115,7 @@ func (tf *timeFlags) adviseOrder(a *advice) {
 		proofs = append(proofs, e.proof)
 		switch {
 		case e.ambiguous == "":
-		case len(e.orders) > 1:
+		case len(e.orders) > 1 && (separator != namedMonth || slices.Contains(e.orders, OrderYMD)): // there, dmy and mdy agree
 			unproven = e
 		default:
 			proven = e

@@ -28,7 +28,7 @@ const secondsMax = 253402300799
 
 // A TimeFormat says how to read the times that have several meanings. Any field may be zero.
 type TimeFormat struct {
-	Order     string         // of a date that has only numbers, and doesn't begin with four digits
+	Order     string         // of a date that doesn't show its own
 	Zone      *time.Location // of a time without an offset
 	FirstYear int            // the earliest that two digits stand for
 }
@@ -52,7 +52,7 @@ const (
 
 // seconds reads a cell. Its errors continue a sentence that begins with the cell.
 func (f *TimeFormat) seconds(text string) (float64, error) {
-	w, err := splitTime(text, f.Order)
+	w, err := splitTime(text)
 	if err != nil {
 		if seconds, err := luastd.ParseTime(text); err == nil { // package time has no leap seconds
 			return seconds, nil

@@ -69,6 +69,12 @@ func TestTimesThatNeedAFlag(t *testing.T) {
 		{TimeFormat{FirstYear: 1950}, "4-Mar-49", "2049-03-04T00:00:00Z"},
 		{TimeFormat{FirstYear: 1950}, "26-03-04", "--date-order, as dmy or ymd"},
 		{TimeFormat{FirstYear: 1950, Order: OrderYMD}, "26-03-04", "2026-03-04T00:00:00Z"},
+		{TimeFormat{FirstYear: 1950}, "26-Mar-04", "--date-order"},
+		{TimeFormat{FirstYear: 1950}, "99-Mar-04", "1999-03-04T00:00:00Z"},
+		{TimeFormat{FirstYear: 1950}, "Mar 26, 04", "2004-03-26T00:00:00Z"},
+		{TimeFormat{FirstYear: 1950, Order: OrderYMD}, "26-Mar-04", "2026-03-04T00:00:00Z"},
+		{TimeFormat{FirstYear: 1950, Order: OrderDMY}, "26-Mar-04", "2004-03-26T00:00:00Z"},
+		{TimeFormat{FirstYear: 1950, Order: OrderMDY}, "26-Mar-04", "2004-03-26T00:00:00Z"},
 		{TimeFormat{FirstYear: 1900}, "2/29/00", "is not a date in 1900"},
 
 		{TimeFormat{}, "2026-07-01 9:30", "--zone"},
@@ -118,6 +124,7 @@ func TestAdviceOnDates(t *testing.T) {
 		{"d\n08.11.2025\n31.12.2025\n", Options{HeaderLine: 1}, "--type 'd=time' --date-order dmy"},
 		{"d\n11/8/2025\n12/31/2025\n", typed, "--date-order mdy"},
 		{"d\n8 Nov 2025\n2025/12/31\n", Options{}, "--type 'd=time'"},
+		{"d\n8-Nov-25\n31-Dec-25\n", Options{Times: TimeFormat{FirstYear: 1950}}, "--type 'd=time' --date-order dmy"},
 		{"d\n2025-11-08\n2025-12-31\n", withParams("row {d: number}"), "--type 'd=time'"},
 		{`{"d":"08/11/2025"}` + "\n" + `{"d":"31/12/2025"}`, typed, "--date-order dmy"},
 	} {
@@ -139,6 +146,7 @@ func TestDatesAreNeverGuessed(t *testing.T) {
 		"a,d\nx,03/04/2026\ny,05/04/2026\n":               {"--date-order, as dmy or mdy"},
 		"a,d\nx,03/04/2026\ny,31/01/2026\nz,01/31/2026\n": {"dates in several orders"},
 		"d,e\n03/04/2026,31.01.2026\n":                    {"--date-order, as dmy or mdy"},
+		"a,d\nx,26-Mar-04\ny,26-Apr-15\n":                 {"--date-order", "--first-year"},
 		"a,d\nx,3/4/26 8:26\n":                            {"--date-order", "--first-year", "--zone"},
 	} {
 		reasons, flags, _ := strings.Cut(readExactly(strings.NewReader(file), Options{}), "; then add: ")
@@ -150,6 +158,23 @@ func TestDatesAreNeverGuessed(t *testing.T) {
 	}
 	wrong := Options{Types: map[string]string{"d": typeTime}, Times: TimeFormat{Order: OrderMDY}}
 	checkRows(t, []rowsCase{{"d\n08.11.2025\n31.12.2025\n", wrong, `! nothing was imported, because "31.12.2025" is not a date in the order mdy`}})
+}
+
+// Databases write the year 9999 for a period without an end, so most cells of a column may have it.
+func TestDatesWithoutAnEnd(t *testing.T) {
+	const file = "a,until\nx,31.12.9999\ny,31.12.9999\nz,08.11.2025\n"
+	if got := followAdvice(t, file, Options{}, "--type 'until=time' --date-order dmy"); !strings.HasSuffix(got, `"until":1762560000}]`) {
+		t.Errorf("got %s, want times", got)
+	}
+}
+
+// A spreadsheet in the United States writes both 11/8/2025 and 8-Nov-25.
+func TestNamedMonthsBesideNumericOnes(t *testing.T) {
+	const file = "d,e\n11/8/2025,8-Nov-25\n12/31/2025,31-Dec-25\n"
+	const rows = `[{"d":1762560000,"e":1762560000}] [{"d":1767139200,"e":1767139200}]`
+	if got := followAdvice(t, file, Options{Times: TimeFormat{FirstYear: 1950}}, "--type 'd=time,e=time' --date-order mdy"); got != rows {
+		t.Errorf("got %s, want %s", got, rows)
+	}
 }
 
 func TestTextThatOnlyResemblesDates(t *testing.T) {

@@ -33,8 +33,11 @@ type writtenTime struct {
 	abbreviation string // of a zone, such as CET
 }
 
-// splitTime reads a cell. order is one of DateOrders, or empty.
-func splitTime(text, order string) (w writtenTime, err error) {
+// namedMonth stands for the separator of dates such as 14-Mar-26, in which only the order of day and year is open.
+const namedMonth = '*'
+
+// splitTime reads a cell.
+func splitTime(text string) (w writtenTime, err error) {
 	if len(text) > timeBytesMax {
 		return w, errNoTime
 	}
@@ -50,7 +53,7 @@ func splitTime(text, order string) (w writtenTime, err error) {
 		}
 		date = text[:start] + year
 	}
-	return w, w.readDate(date, order)
+	return w, w.readDate(date)
 }
 
 const digits = "0123456789"
@@ -117,15 +120,15 @@ func isAbbreviation(word string) bool {
 
 func isDigits(text string) bool { return strings.TrimLeft(text, digits) == "" }
 
-// The layouts of a date whose parts are separated by single spaces. The numeric ones are in the order of DateOrders.
+// The layouts of a date whose parts are separated by single spaces. Those in arrays are in the order of DateOrders.
 var (
 	numericLayouts      = [...]string{"2 1 2006", "1 2 2006", ""}
 	shortNumericLayouts = [...]string{"2 1 06", "1 2 06", "06 1 2"}
 	namedLayouts        = []string{"2 Jan 2006", "Jan 2 2006", "2006 Jan 2"}
-	shortNamedLayouts   = []string{"2 Jan 06", "Jan 2 06"}
+	shortNamedLayouts   = [...]string{"2 Jan 06", "2 Jan 06", "06 Jan 2"}
 )
 
-func (w *writtenTime) readDate(text, order string) error {
+func (w *writtenTime) readDate(text string) error {
 	parts := dateParts(text)
 	if len(parts) == 1 && len(parts[0]) == 8 && (parts[0][:2] == "19" || parts[0][:2] == "20") { // ISO 8601's 20260304
 		parts = []string{parts[0][:4], parts[0][4:6], parts[0][6:]}
@@ -140,13 +143,17 @@ func (w *writtenTime) readDate(text, order string) error {
 		return w.setDay(date, "2006 1 2")
 	case isNumeric:
 		w.separator = text[strings.Index(text, parts[0])+len(parts[0])]
-		return w.setDays(date)
+		if w.shortYear {
+			return w.setDays(date, shortNumericLayouts)
+		}
+		return w.setDays(date, numericLayouts)
 	case !w.shortYear:
 		return w.setDay(date, namedLayouts...)
-	case order == OrderYMD:
-		return w.setDay(date, "06 Jan 2")
+	case isDigits(parts[0]):
+		w.separator = namedMonth
+		return w.setDays(date, shortNamedLayouts)
 	}
-	return w.setDay(date, shortNamedLayouts...)
+	return w.setDay(date, "Jan 2 06")
 }
 
 // setDay sets a date that is the same in any order.
@@ -161,11 +168,7 @@ func (w *writtenTime) setDay(date string, layouts ...string) error {
 	return errNoDate
 }
 
-func (w *writtenTime) setDays(date string) error {
-	layouts := numericLayouts
-	if w.shortYear {
-		layouts = shortNumericLayouts
-	}
+func (w *writtenTime) setDays(date string, layouts [len(DateOrders)]string) error {
 	for i, layout := range layouts {
 		if layout != "" {
 			day, err := time.Parse(layout, date)
