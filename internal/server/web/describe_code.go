@@ -32,6 +32,7 @@ type class struct {
 	script     string // defines the methods
 	methods    []command.Method
 	signatures []signature.Signature // of each method
+	lanes      []string              // of each method; see job.lane
 	code       *code
 }
 
@@ -60,7 +61,7 @@ func (cs *codes) share(scripts []command.Script) *code {
 }
 
 // classBytes is the memory of a class and its entry in code.classes, without its methods.
-const classBytes = 256
+const classBytes = 280
 
 // classOf returns the class of an object that c's scripts define, or of an instance of one.
 func (c *code) classOf(o command.Object) *class {
@@ -81,9 +82,10 @@ func (c *code) classOf(o command.Object) *class {
 	added := &class{name: name, script: script, methods: o.Methods, code: c}
 	for _, m := range o.Methods {
 		added.signatures = append(added.signatures, c.signatures.In(script, m))
+		added.lanes = append(added.lanes, name+":"+m.Name)
 	}
 	c.classes[name] = append(c.classes[name], added)
-	c.bytes.Add(classBytes + sizeOf(added.methods) + sizeOf(added.signatures))
+	c.bytes.Add(classBytes + sizeOf(added.methods) + sizeOf(added.signatures) + sizeOf(added.lanes))
 	return added
 }
 

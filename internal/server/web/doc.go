@@ -7,7 +7,7 @@
 // `syncsh gateway`.
 //
 // Start with server.go, which defines the routes. account.go holds the per-user state,
-// call.go executes calls, watch.go streams changes and live.go a query's results. shared.go
+// exchange.go executes calls, batch.go many at once, watch.go streams changes and live.go a query's results. shared.go
 // carries many streams on one connection, and visitors.go keeps a proxy's visitors apart. On a
 // node, streams bypass the client and read the node's watches directly, which saves a
 // connection per stream. Elsewhere relay.go feeds them.
@@ -19,8 +19,11 @@
 //
 //	POST /v1/call/counter/inc   the node hands the connection to this package
 //	  -> server.go              checks host and origin, authenticates, routes
-//	  -> call.go                looks the method up in a cached description, turns JSON into a command or query
-//	  -> account.go             sends it through the user's in-process client.Client, in the method's lane
+//	  -> exchange.go            looks the method up in a cached description
+//	  -> call.go                turns JSON into a command or query
+//	  -> job.go                 sends it through the user's in-process client.Client, in the method's lane
+//
+// A batch of one call takes the same path, and line.go only reads and writes its other format.
 //
 // Each login caches the names of the objects that it sees. It shares their methods and the parsed
 // scripts with all logins that see the same scripts (describe_cache.go, describe_code.go).

@@ -87,7 +87,7 @@ func (st *stream) parse() (*call, error) {
 	q := st.live
 	c := &call{object: st.spec.Object, method: st.spec.Method, segments: q.segments}
 	if len(q.body) > 0 {
-		args, release, err := st.a.bodies().parse(q.body, st.o)
+		args, release, err := st.a.bodies().parse(q.body)
 		release()
 		if err == nil {
 			err = c.take(args)

@@ -54,6 +54,9 @@ func (a *account) describeAt(ctx context.Context, request client.Mode, d *descri
 
 // describeJobAt is describeAt for j's object, within j's deadline.
 func (a *account) describeJobAt(ctx context.Context, j *job, index uint64) *description {
+	if j.d.confirmed.Load() >= index {
+		return j.d
+	}
 	ctx, cancel := context.WithDeadline(ctx, j.by)
 	defer cancel()
 	return a.describeAt(ctx, j.mode, j.d, index)

@@ -123,21 +123,22 @@ func (s *site) redefine(method string) {
 // request must fail as unavailable. Clients try another node after an HTTP status of 503 or 504,
 // but not after errors in individual lines.
 func TestBatchWithoutLeader(t *testing.T) {
-	b := &batch{}
+	var x exchange
 	for _, c := range []struct {
-		l    line
+		err  error
+		sent bool
 		want client.Code
 	}{
-		{line{err: badArgument("null")}, client.CodeOK},
-		{line{job: &job{}, err: &client.Error{Code: client.CodeNoLeader}}, client.CodeNoLeader},
-		{line{job: &job{}, err: &client.Error{Code: client.CodeTimeout}}, client.CodeTimeout},
-		{line{job: &job{}, err: &client.Error{Code: client.CodeNoLeader}}, client.CodeTimeout},
-		{line{job: &job{}}, client.CodeOK},
-		{line{job: &job{}, err: &client.Error{Code: client.CodeNoLeader}}, client.CodeOK},
+		{badArgument("null"), false, client.CodeOK},
+		{&client.Error{Code: client.CodeNoLeader}, true, client.CodeNoLeader},
+		{&client.Error{Code: client.CodeTimeout}, true, client.CodeTimeout},
+		{&client.Error{Code: client.CodeNoLeader}, true, client.CodeTimeout},
+		{nil, true, client.CodeOK},
+		{&client.Error{Code: client.CodeNoLeader}, true, client.CodeOK},
 	} {
-		b.note(&c.l)
-		if client.CodeOf(b.unavailable) != c.want {
-			t.Errorf("after %v: got %v, want %v", c.l.err, b.unavailable, c.want)
+		x.note(c.err, c.sent)
+		if client.CodeOf(x.unavailable) != c.want {
+			t.Errorf("after %v: got %v, want %v", c.err, x.unavailable, c.want)
 		}
 	}
 }

@@ -95,7 +95,7 @@ func (s *Server) readRights(w http.ResponseWriter, r *http.Request) ([]string, e
 	if err != nil {
 		return nil, err
 	}
-	v, release, err := s.bodies.parseFields(body)
+	v, release, err := s.bodies.parse(body)
 	defer release()
 	fields, _ := v.(map[string]any)
 	list, _ := fields["rights"].([]any)
