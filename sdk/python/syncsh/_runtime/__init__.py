@@ -10,6 +10,7 @@ Read process.py and threads.py first: their rules for forks and interruptions ho
 
 A call (call.py) goes from cluster.py to sender.py. Unless its caller is alone, it then waits in order.py until
 dispatcher.py puts it into a batch. lane.py retries that at the pace of pace.py, and link.py speaks HTTP.
+While its batches are small and quick, an event loop sends them itself (express.py).
 
 A mirror (mirror.py) or a live query (live.py) has, in each process, a copy (copy.py) that a stream (stream.py) keeps up
 to date. The streams of a client share one connection (shared.py).
