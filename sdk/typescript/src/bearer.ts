@@ -1,5 +1,5 @@
 // Requests to a gateway: with the visitor's token or, if that fails, as a stranger's.
-import type { _Attempt, _Request } from "./request.js";
+import type { _Attempt, _Request, _Response } from "./request.js";
 import { now } from "./time.js";
 import type { _Token, _Tokens } from "./tokens.js";
 import { type _Problem, _UNAUTHORIZED, _UNAVAILABLE, _isRefusal } from "./values.js";
@@ -9,16 +9,16 @@ import { _otherVisitor } from "./visitor.js";
 export interface _Exchange {
   request: _Request;
   attempt: _Attempt;
-  send(token?: _Token): Promise<globalThis.Response>;
+  send(token?: _Token): Promise<_Response>;
   /** Reads the error in a response. */
-  problemIn(response: globalThis.Response): Promise<_Problem>;
+  problemIn(response: _Response): Promise<_Problem>;
 }
 
 /**
  * Sends a request with the current token. If there is none that the gateway accepts, it throws the reason, unless the
  * request turns out to be public.
  */
-export async function _sendToGateway(tokens: _Tokens, exchange: _Exchange): Promise<globalThis.Response> {
+export async function _sendToGateway(tokens: _Tokens, exchange: _Exchange): Promise<_Response> {
   const { request, attempt } = exchange;
   try {
     const response = await _sendWithToken(tokens, exchange);
@@ -39,7 +39,7 @@ export async function _sendToGateway(tokens: _Tokens, exchange: _Exchange): Prom
 }
 
 /** Sends a request with the current token. If that has expired on its way, it repeats the request with the next. */
-async function _sendWithToken(tokens: _Tokens, exchange: _Exchange): Promise<globalThis.Response> {
+async function _sendWithToken(tokens: _Tokens, exchange: _Exchange): Promise<_Response> {
   const { expects } = exchange.request;
   const sendIfDue = (token: _Token | undefined) => {
     // A retry decides whether the request began for the new visitor.

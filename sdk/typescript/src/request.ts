@@ -22,6 +22,15 @@ export interface _Request {
   mayBePublic?: boolean;
 }
 
+/** What the client uses of a Response. */
+export interface _Response {
+  status: number;
+  ok: boolean;
+  headers: { get(name: string): string | null; has(name: string): boolean };
+  body: { getReader(): { read(): Promise<{ done: boolean; value?: Uint8Array | undefined }> } } | null;
+  text(): Promise<string>;
+}
+
 /** One attempt of a request. */
 export interface _Attempt {
   node: string;
