@@ -16,8 +16,8 @@
 //	make compare ROWS=. FLAGS='-rounds 10'
 //	make overload ROWS='^10$' SYSTEMS=Python
 //
-// A row of the main table is named like "counter/1". The other tables are deployed, connections, orders,
-// indexes, capacity, records, tails, objects and lua.
+// A row of the main table is named like "counter/1". The other tables are deployed, connections, clients,
+// orders, indexes, capacity, records, tails, objects and lua.
 //
 // Some rows run only if ROWS selects them: "half reads", the counter with 16 and 1,024 in flight, reads with
 // 16, "local read", the memory for pairs of strings, and transfers while a second client watches an unused
@@ -52,6 +52,12 @@
 //
 // In the table "deployed", the connections are spread evenly over the nodes, and a single one goes to the
 // leader. The servers keep their files in /dev/shm, and a seccomp filter delays each fsync and fdatasync.
+//
+// # Clients
+//
+// The generated clients, redis-py and ioredis each run in a process of their own, and make 3,000 transfers in a turn,
+// or 12,000 with 32 tasks. A first turn warms them up. The CPU times are those of the whole processes. ioredis must be
+// installed above the temporary directory, as by "npm install --prefix bin ioredis", or in NODE_PATH.
 //
 // # Order entry
 //

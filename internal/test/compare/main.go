@@ -70,7 +70,7 @@ func main() {
 	flag.StringVar(&o.dir, "dir", ".", "directory on the disk to measure, for temporary data")
 	flag.StringVar(&o.page, "page", "", "Markdown file to update; the chart is written next to it")
 	flag.StringVar(&o.readme, "readme", "", "Markdown file to update with the headline figures")
-	flag.Func("rows", "`regexp` that selects rows, such as 'transfer/1024', 'deployed', 'connections', 'orders', 'indexes', 'capacity', 'records', 'tails', 'objects' or 'lua'; by default the published ones", pattern(&o.rows))
+	flag.Func("rows", "`regexp` that selects rows, such as 'transfer/1024', 'deployed', 'connections', 'clients', 'orders', 'indexes', 'capacity', 'records', 'tails', 'objects' or 'lua'; by default the published ones", pattern(&o.rows))
 	flag.Func("systems", "`regexp` that selects systems by their column headings, such as '1 node'", pattern(&o.systems))
 	flag.IntVar(&o.accounts, "accounts", 1_000_000, "number of accounts and of records")
 	flag.IntVar(&o.rounds, "rounds", 3, "number of rounds that measure every row")
@@ -102,6 +102,7 @@ type part struct {
 }
 
 var separateParts = []part{
+	{"clients", (*testbed).measureClients},
 	{"orders", (*testbed).measureOrders},
 	{"indexes", (*testbed).measureIndexes},
 	{"capacity", (*testbed).measureCapacities},

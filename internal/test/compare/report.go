@@ -47,6 +47,7 @@ type report struct {
 	records  map[*dataset]map[system]recordsResult
 	tails    map[system]tails
 	objects  []objectCost
+	clients  []clientCosts
 	samples  map[cell][]sample      // one sample per round
 	lua      map[string][]luaSample // by method, one per round
 
@@ -110,6 +111,7 @@ func (r *report) markdown() string {
 	}
 	r.writeRates(&b)
 	r.writeConnections(&b)
+	r.writeClients(&b)
 	r.writeObservers(&b)
 	r.writeOrders(&b)
 	r.writeIndexes(&b)
