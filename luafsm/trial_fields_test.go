@@ -30,6 +30,11 @@ func TestEditedInit(t *testing.T) {
 		{1, "self.limits.week = 50", "", "bank.limits.week"},
 		{1, "self.paused = false", method("return self.paused == false"), "bank.paused"},
 		{1, "self:use()", method("self.fee = 5"), "bank.fee"},
+		{1, "self.approval = true", method("if not self.approval then self:welcome() end"), "bank.approval"},
+		{1, "self.fee = 5", method("if not self.paid then self.paid, self.fee = 0, 5 end"), "bank.fee"},
+		{1, "self.fee = 5", method("if not k.seen then k.seen, self.fee = true, 0 end"), "bank.fee"},
+		{1, "self.tags, self.n = {}, 0", method("if not self.tags then self.tags, self.n = {}, self.n + 1 end"), "bank.n"},
+		{1, "self.tags = {}", method(`if type(self.tags) == "table" then self.tags = {} end`), "bank.tags"},
 		{1, `after(60, "tick")`, "", "init sets a timer for bank:tick, but the existing object has none; raise the version"},
 		{2, "self.fee = 5", "function Bank:migrate() end", "bank.fee, but it is nil after the migration"},
 		{2, `after(60, "tick")`, "function Bank:migrate() end", "bank:tick, but the existing object has none; set it in migrate"},
@@ -43,6 +48,11 @@ func TestEditedInit(t *testing.T) {
 		{1, "self.tags = {}", method("if self.tags == nil then return end"), ""},
 		{1, "self.tags = {}", method("local tags = self.tags if not tags then tags = {} self.tags = tags end"), ""},
 		{1, "self.tags = {}", method("if self.tags then self.tags[k] = 1 else self.tags = {[k] = 1} end"), ""},
+		{1, "self.tags = {}", method(`if type(self.tags) ~= "table" then self.tags = {} end`), ""},
+		{1, "self.tags, self.n = {}, 0", method("if not self.tags then self.tags = {} self.n = 0 end"), ""},
+		{1, "self.tags, self.n = {}, 0", method("if self.tags == nil then self.tags, self.n = {}, 0 end"), ""},
+		{1, "self:setup()", method("if not self.tags then self:setup() end") + "function Bank.replicated:setup() self.tags, self.n = {}, 0 end", ""},
+		{1, "self.tags = {}", "local function setup(s) s.tags = {} end " + method("if not self.tags then setup(self) end"), ""},
 		{1, "self.limits.week = 0", method("self.limits[k] = (self.limits[k] or 0) + 1"), ""},
 	} {
 		r := newRig(t)
