@@ -41,3 +41,15 @@ func TestVetoWithholdsTheBootstrap(t *testing.T) {
 		}
 	}
 }
+
+// A node that replaces a member finds its cluster's backups sooner than the cluster. It must not advise a restore meanwhile.
+func TestVetoAwaitsTheJoinAddresses(t *testing.T) {
+	b := NewBootstrap(BootstrapState{})
+	b.Veto = "the destination is used"
+	for _, b.Seeking = range []bool{true, false} {
+		d, meta := decideAfterPublishing(b, "n1", Meta{ID: 1, Addr: "n1:7400", Expect: 1})
+		if d.Kind != Wait || meta.Promise != "" || (d.Reason == b.Veto) == b.Seeking {
+			t.Errorf("with Seeking %v, the voter decides %+v", b.Seeking, d)
+		}
+	}
+}
