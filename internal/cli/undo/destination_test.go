@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/client"
-	"github.com/syncsh/syncsh/internal/server/backup"
 	"github.com/syncsh/syncsh/internal/server/backup/backuptest"
 	"github.com/syncsh/syncsh/internal/server/piece"
 	"github.com/syncsh/syncsh/internal/test/memnet"
@@ -25,7 +24,7 @@ func TestLiveArchive(t *testing.T) {
 			c.Backup()
 			c.Order("anvil")
 			c.Upload()
-			listing, err := backup.List(t.Context(), store)
+			listing, err := backuptest.List(t.Context(), store)
 			if err != nil {
 				t.Fatal(err)
 			}

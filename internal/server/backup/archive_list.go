@@ -3,7 +3,6 @@ package backup
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"path/filepath"
 	"slices"
 )
@@ -15,15 +14,6 @@ type Listing struct {
 	Baseless []*Archive // the timelines without one, which can't be restored
 }
 
-// List lists a destination and its logs. The archives use ctx for all their requests.
-func List(ctx context.Context, root Store) (*Listing, error) {
-	files, err := root.List(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("list %s: %w", root.Location(""), err)
-	}
-	return ListLogs(ctx, root, files)
-}
-
 // HasLog reports whether a destination's files include a log's subdirectory.
 func HasLog(files []File) bool { return len(timelinesIn(files, "")) > 0 }
 
@@ -32,7 +22,7 @@ func HasPeriods(backups []Backup) bool {
 	return slices.ContainsFunc(backups, func(b Backup) bool { return b.Period != "" })
 }
 
-// ListLogs is like List for a caller that has the destination's files.
+// ListLogs lists the logs among a destination's files. The archives use ctx for all their requests.
 func ListLogs(ctx context.Context, root Store, files []File) (*Listing, error) {
 	l := &Listing{Choice: Choose(ctx, root, files)}
 	stored := timelinesIn(files, "")

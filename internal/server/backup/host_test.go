@@ -235,7 +235,7 @@ func (h *testHost) pieces(timeline int) []backup.File {
 // logged returns the indexes that can be read from the last timeline, as in "2-5 9-9".
 func (h *testHost) logged() string {
 	h.Helper()
-	l, err := backup.List(h.Context(), h.store)
+	l, err := backuptest.List(h.Context(), h.store)
 	h.check(err)
 	var ranges [][2]raft.Index
 	h.check(l.Select(backup.Timeline{Cluster: shipCluster}).Entries(0, func(e raft.Entry, _ bool) error {

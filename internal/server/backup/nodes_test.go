@@ -112,7 +112,7 @@ func (c *shippingCluster) set(value string) uint64 {
 // expectRestorable checks that the first backup and the log lead to an index.
 func (c *shippingCluster) expectRestorable(index uint64) {
 	c.Helper()
-	l, err := backup.List(c.Context(), c.store)
+	l, err := backuptest.List(c.Context(), c.store)
 	if err != nil || l.Only() == nil {
 		c.Fatalf("no archive: %v", err)
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/internal/server/backup"
+	"github.com/syncsh/syncsh/internal/server/backup/backuptest"
 )
 
 // copyOf returns a running copy of a host, whose later entries differ.
@@ -34,7 +35,7 @@ func (h *testHost) expectNewTimeline(number int, why string) {
 }
 
 func (h *testHost) listing() *backup.Listing {
-	l, err := backup.List(h.Context(), h.coordinator.Store)
+	l, err := backuptest.List(h.Context(), h.coordinator.Store)
 	h.check(err)
 	return l
 }

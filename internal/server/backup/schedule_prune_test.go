@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/syncsh/syncsh/internal/test/effort"
 )
 
 func isPeriodCopy(f File) bool {
@@ -65,9 +67,7 @@ func TestLastBackupsOfPeriodsAreKept(t *testing.T) {
 	if left, _ := os.ReadDir(s.ScratchDir); len(left) > 0 {
 		t.Errorf("%v is left of the staged copies", left)
 	}
-	l, err := List(t.Context(), r.store)
-	r.check(err)
-	if spans := l.Only().Spans(); len(spans) != 5 {
+	if spans := r.listing().Only().Spans(); len(spans) != 5 {
 		t.Errorf("a restore offers %v, want the newest backup and four earlier ones", spans)
 	}
 
@@ -75,6 +75,40 @@ func TestLastBackupsOfPeriodsAreKept(t *testing.T) {
 	s.Keep = Keep{Newest: 1, Daily: 1}
 	r.backUpAfter(20*24*time.Hour, 3)
 	r.expectCopies(kept[2:]...)
+}
+
+// A leader without numbers for the periods lets the scheduled backups expire, but no copy. When a node with numbers
+// leads again, the periods that have no copy don't count against them.
+func TestCopiesOutlastAFailover(t *testing.T) {
+	effort.Long(t)
+	r := newScheduleCluster(t, 2)
+	counting, plain := r.schedules[0], r.schedules[1]
+	counting.Keep = Keep{Newest: 1, Daily: 3, Weekly: 3, Monthly: 3}
+	plain.Keep = Keep{Newest: 1}
+	lead := func(s nodeSchedule, days ...int) {
+		if name := s.node.Name(); r.awaitSettled().Leader != name {
+			r.check(r.client.TransferLeadership(r.Context(), s.Host.ID().String()))
+			for r.awaitSettled().Leader != name {
+				time.Sleep(10 * time.Millisecond)
+			}
+		}
+		for _, n := range days {
+			r.write()
+			r.advanceAndCheck(time.Duration(n)*24*time.Hour, "", int(r.now.Sub(noon).Minutes())+n*24*60)
+		}
+	}
+	lead(counting, 0, 7, 1)
+	kept := []string{"daily 11-23T12", "daily 11-30T12", "monthly 11-30T12", "weekly 11-23T12"}
+	r.expectCopies(kept...)
+
+	lead(plain, 31, 31, 31, 31) // until 4 April
+	r.expectCopies(kept...)
+	if spans := r.listing().Only().Spans(); len(spans) != 3 {
+		t.Errorf("a restore offers %v, want the newest backup and two earlier ones", spans)
+	}
+
+	lead(counting, 1)
+	r.expectCopies("daily 04-04T12", "daily 11-30T12", "monthly 11-30T12", "weekly 04-04T12", "weekly 11-23T12")
 }
 
 // The last backup of a day is copied when the day ends, even if the cluster is idle. It stays until that has succeeded,

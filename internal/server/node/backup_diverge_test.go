@@ -61,7 +61,7 @@ func TestRestoreAfterTheUploaderHasDiverged(t *testing.T) {
 			t.Fatal("the leader has not diverged")
 		}
 
-		listing, err := backup.List(ctx, store)
+		listing, err := backuptest.List(ctx, store)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/history"
 	"github.com/syncsh/syncsh/internal/server/backup"
+	"github.com/syncsh/syncsh/internal/server/backup/backuptest"
 )
 
 // A stored backup destination has one span, and its log replays to the digest in its last frame. The one
@@ -17,7 +18,7 @@ func TestDestinationReplays(t *testing.T) {
 	}
 	for _, dir := range dirs {
 		t.Run(filepath.Base(filepath.Dir(dir)), func(t *testing.T) {
-			listing, err := backup.List(t.Context(), backup.Dir(dir))
+			listing, err := backuptest.List(t.Context(), backup.Dir(dir))
 			if err != nil || listing.Only() == nil {
 				t.Fatalf("no cluster was found: %v", err)
 			}

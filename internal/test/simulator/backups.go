@@ -122,7 +122,7 @@ func (b *backups) end() {
 
 // archive returns the destination as the commands see it, or nil if it has no backup yet.
 func (b *backups) archive() *backup.Archive {
-	l, err := backup.List(context.Background(), b.store)
+	l, err := backuptest.List(context.Background(), b.store)
 	if err != nil {
 		b.w.fail(simulatorItself, "%v", err)
 	}

@@ -9,6 +9,7 @@ import (
 
 	serverhistory "github.com/syncsh/syncsh/internal/history"
 	"github.com/syncsh/syncsh/internal/server/backup"
+	"github.com/syncsh/syncsh/internal/server/backup/backuptest"
 	"github.com/syncsh/syncsh/raft"
 )
 
@@ -98,7 +99,7 @@ func (s shortened) Sub(name string) backup.Store { return shortened{s.Store.Sub(
 // lacksAfterSpoiler says why the cluster's state at an index, or a later one, is not what a restore gives or
 // offers, or returns "".
 func (b *backups) lacksAfterSpoiler(changed uint64) string {
-	l, err := backup.List(context.Background(), shortened{b.store, b})
+	l, err := backuptest.List(context.Background(), shortened{b.store, b})
 	if err != nil {
 		b.w.fail(simulatorItself, "%v", err)
 	}
