@@ -132,7 +132,7 @@ func (c *checker) idleClass(s *script, object Definition) {
 		}
 		isNamesake := r.attached(class) && slices.Contains(words(s.codeAt(object.Line)), class.name)
 		if isNamesake || slices.ContainsFunc(class.parents, isEditorParent) {
-			c.report(s, class.position, UncheckedClass+"%s; give the object %s the option schema = %[1]q", class.name, object.Object)
+			c.report(s, class.position, UncheckedClass+`%s; give the object %s the option schema = "%[1]s"`, class.name, object.Object)
 		}
 	}
 }
