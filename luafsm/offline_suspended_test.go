@@ -43,7 +43,8 @@ function Marks.replicated:put(at) self.list[at] = 1 end`, typ, map[string]string
 		{"put", []any{1}, false},
 		{"add", []any{"b", 0.5}, true},
 	} {
-		if r.call("marks", c.method, c.args...); failsNow != c.fails || differs != c.fails {
+		r.call("marks", c.method, c.args...)
+		if failsNow != c.fails || differs != c.fails {
 			t.Errorf("%s%v: fails now: %v, other state: %v, want both %v", c.method, c.args, failsNow, differs, c.fails)
 		}
 	}

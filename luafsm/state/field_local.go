@@ -82,11 +82,12 @@ func (t *Table) push(i int, v lua.LValue) bool {
 	if v == nil || c.epoch() <= s.live || s.NoFastPaths {
 		return false
 	}
+	followsWideList := c.wide && i == c.length+1 && c.ints.size() == c.length
 	switch {
 	case c.layout == &noKeys && i == int(c.used)+1 && i <= min(int(c.room), intsMax):
 		c.used++
 		c.vals()[i-1] = wordOf(v)
-	case c.wide && i == c.length+1 && c.ints.size() == c.length && !t.is(keySet) && c.ints.push(wordOf(v), s.live):
+	case followsWideList && !t.is(keySet) && c.ints.push(wordOf(v), s.live):
 		c.length++
 		c.edits++
 	default:

@@ -122,7 +122,8 @@ func (p *position) compareOverlaps(ctx context.Context, pieces []Piece) (why str
 	var last Piece
 	var lastRead *fetched // nil until it is needed
 	for _, next := range pieces {
-		if pair := [2]Piece{last, next}; next.After < last.Last {
+		if next.After < last.Last {
+			pair := [2]Piece{last, next}
 			if !p.agreed[pair] {
 				if lastRead == nil {
 					lastRead = &fetched{}

@@ -73,7 +73,8 @@ func (m *interp) callBuiltIn(s *site, fn *lua.LFunction, at, nargs int) int {
 		s.hasCalled = true
 		s.shortcut = shortcuts[fn]
 	}
-	if s.shortcut == nil || s.shortcut.fn != fn || nargs > shortcutArgsMax || at+shortcutResultsMax > RegistersMax || !m.takesShortcuts() {
+	fits := nargs <= shortcutArgsMax && at+shortcutResultsMax <= RegistersMax
+	if s.shortcut == nil || s.shortcut.fn != fn || !fits || !m.takesShortcuts() {
 		return m.callGo(fn, at, nargs)
 	}
 	m.reserve(at + shortcutResultsMax)
