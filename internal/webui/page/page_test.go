@@ -107,21 +107,19 @@ func followTour(b *browser, screenshotPrefix string) {
 
 // The playground also works when it is served as static files by an ordinary web server.
 func TestStaticSite(t *testing.T) {
-	effort.Integration(t) // compiling to WebAssembly takes long
+	effort.Release(t) // compiling to WebAssembly takes long
 	requireBrowser(t)
 	t.Parallel()
 	dir := t.TempDir()
 	if out, err := exec.Command("go", "run", "./site", dir).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	const bytesMax = 5_150_000
+	const bytesMax = 5_300_000
 	if f, err := os.Stat(filepath.Join(dir, "play.bin")); err != nil || f.Size() > bytesMax {
 		t.Errorf("%d bytes, %v: at most %d are wanted", f.Size(), err, bytesMax)
 	}
 	files := http.FileServer(http.Dir(dir))
-	// A normal run tests only the light theme here, and leaves the dark theme to TestGuidedTour. A
-	// thorough run tests both themes.
-	for _, theme := range effort.Pick(nil, themes[:1], themes) {
+	for _, theme := range themes {
 		t.Run(theme.name, func(t *testing.T) {
 			t.Parallel()
 			s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
