@@ -200,7 +200,7 @@ func TestRestoreStopsAnywhere(t *testing.T) {
 			continue
 		}
 		_, err = Open(dir, Options{})
-		wantErr(t, err, ErrUnfinished, "restore again")
+		wantErr(t, err, ErrUnfinished, "run it again")
 		if begun, err := RecoveryBegun(dir, nil); begun || err != nil {
 			t.Fatalf("stopped at operation %d: a recovery has begun: %v, %v", failAt, begun, err)
 		}
