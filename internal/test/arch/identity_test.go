@@ -26,6 +26,9 @@ const ofWriter = "only a writer tracks indexes, and it has one handle for each t
 
 // mayCompareValues lists the functions that use == or a map on Lua values, and why no reader's handle is affected.
 var mayCompareValues = map[string]string{
+	"access.go plainEqual":               "a shortcut, followed by state.Same",
+	"call_owner.go objectOf":             "objects are never packed",
+	"index_track.go BeforeWrite":         ofWriter,
 	"diff.go Values":                     "at most one is a table",
 	"index_migration.go postpone":        ofWriter,
 	"index_read.go collateChange":        ofWriter,
