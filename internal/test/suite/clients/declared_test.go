@@ -26,7 +26,7 @@ func TestMirrorsHaveDeclaredForms(t *testing.T) {
 	nodetest.NoError(t, err)
 	untyped := filepath.Join(c.Dir, "declared.lua")
 	nodetest.NoError(t, os.WriteFile(untyped, []byte(strings.Replace(string(source), `schema = "Board"`, "", 1)), 0o600))
-	c.Syncsh("deploy", untyped, "-c", c.Connect())
+	c.Syncsh("deploy", untyped, "--ignore", "idle-rule", "-c", c.Connect())
 
 	dir, commands := clienttest.WriteClients(c, "declared")
 	web := clienttest.StartProgram(c, dir, []string{nodetest.Binary, "web", "--addr", "127.0.0.1:0"}, "SYNCSH_CONNECT="+c.Connect())

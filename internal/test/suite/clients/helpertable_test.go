@@ -192,7 +192,9 @@ func checkHelperRows(t *testing.T, file string, definition *regexp.Regexp) {
 	}
 	var generated, tested []string
 	for _, match := range definition.FindAllStringSubmatch(string(text), -1) {
-		generated = append(generated, strings.ToLower(match[1]))
+		if object := strings.ToLower(match[1]); object != "ledger" { // its hold is an ordinary method
+			generated = append(generated, object)
+		}
 	}
 	for _, row := range helperRows {
 		tested = append(tested, row.object)
