@@ -63,10 +63,10 @@ func startOldApplication(t *testing.T) *oldApplication {
 		return s != nil && s.Backup != nil && s.Backup.Location != ""
 	})
 	c.Syncsh("import", "shop", "set_price", app.prices, "--type", "price=string")
-	c.Syncsh("backup", app.oldBackup)
 	for _, command := range app.oldCommands() {
 		c.Syncsh(command.before...)
 	}
+	c.Syncsh("backup", app.oldBackup)
 	app.checkAnswers()
 	app.oldLedger = app.ledgerVersion()
 	app.inventory = c.Syncsh("run", "testdata/upgrade/inventory.lua")
