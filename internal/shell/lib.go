@@ -602,7 +602,7 @@ func (s *Session) luaExit(l *lua.LState) int {
 	code := exitCode(l)
 	if err := s.unawaited.err(); code == 0 && err != nil {
 		s.failed.CompareAndSwap(nil, &err)
-	} else if !s.exit.CompareAndSwap(nil, &clierr.ExitError{code}) && *s.exit.Load() != (clierr.ExitError{code}) {
+	} else if !s.exit.CompareAndSwap(nil, &clierr.ExitError{Code: code}) && *s.exit.Load() != (clierr.ExitError{Code: code}) {
 		s.warn(l, diag.LostError, "exit: the code %d is ignored, because the script is already exiting", code)
 	}
 	s.finishChanges()
