@@ -63,6 +63,17 @@ func TestFirstDeployWaitsForARestartedMember(t *testing.T) {
 	}
 }
 
+// In the first seed, a second uploader continues from a backup that the leader then fails to read back.
+// In the second, a slow upload stores a piece after it has expired, and the cluster stays idle.
+func TestLateRequestsOfTwoUploaders(t *testing.T) {
+	effort.Long(t)
+	for _, seed := range []uint64{5000221, 5000242} {
+		if _, err := play(seed); err != nil {
+			t.Error(report(seed, err))
+		}
+	}
+}
+
 // Failures must be reproducible, so two runs with the same seed must produce the same trace of
 // events. The function playTraced runs a seed and records its trace. A run by the function play, which
 // records no trace, must have the same number of events and reach the same log index.
