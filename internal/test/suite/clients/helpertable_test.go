@@ -192,7 +192,7 @@ func checkHelperRows(t *testing.T, file string, definition *regexp.Regexp) {
 	}
 	var generated, tested []string
 	for _, match := range definition.FindAllStringSubmatch(string(text), -1) {
-		if object := strings.ToLower(match[1]); object != "ledger" { // its hold is an ordinary method
+		if object := strings.ToLower(match[1]); !strings.HasSuffix(object, "ledger") { // its hold is an ordinary method
 			generated = append(generated, object)
 		}
 	}
