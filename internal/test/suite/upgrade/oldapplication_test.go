@@ -16,15 +16,17 @@ import (
 
 // An oldApplication is the application in testdata/upgrade, which was written for the last release,
 // on three nodes with a key and a backup destination. Its script and its built-in objects are
-// startup files.
+// startup files. It also uses the feature of each step in the changelog.
 type oldApplication struct {
 	c                      *nodetest.Cluster
-	script, prices         string
+	script                 string
 	destination, oldBackup string
+	logins                 map[string]string // the connection string of each user
 
 	oldLedger int    // the version of the last release's ledger
 	inventory string // what the application had stored before the upgrade
 	refusals  int    // the sales that checkAnswers has attempted
+	upgraded  bool   // the nodes and the command run this build
 
 	// A client of the last release that keeps its session through the upgrade.
 	requests  io.Writer
@@ -39,18 +41,18 @@ func startOldApplication(t *testing.T) *oldApplication {
 	app := &oldApplication{
 		c:           c,
 		script:      "testdata/upgrade/shop.lua",
-		prices:      filepath.Join(c.Dir, "prices.csv"),
 		destination: filepath.Join(c.Dir, "backups"),
+		logins:      map[string]string{},
 	}
 	app.oldBackup = filepath.Join(app.destination, "before.snap")
-	nodetest.NoError(t, os.WriteFile(app.prices, []byte("item,price\ntea,$4.50\n"), 0o600))
 
 	c.CLI, c.Key = released, filepath.Join(c.Dir, "cluster.key")
 	c.Env = []string{"SYNCSH_CONNECT=" + c.Connect()}
 	c.Syncsh("keygen", c.Key)
 	for _, p := range c.Nodes {
 		p.Binary = released
-		p.Args = append(p.Args, "--key-file", c.Key, "--backup-to", app.destination, app.script, "ledger", "queue", "kv", "counter")
+		p.Args = append(p.Args, "--key-file", c.Key, "--backup-to", app.destination, "--backup-delay", "100ms")
+		p.Args = append(p.Args, app.script, "ledger", "queue", "kv", "counter", "list", "dict")
 	}
 	c.StartAll()
 	c.Await("the startup files", func() bool { return c.Command("call", "ledger", "sum").Run() == nil })
@@ -62,10 +64,15 @@ func startOldApplication(t *testing.T) *oldApplication {
 		s := c.Status()
 		return s != nil && s.Backup != nil && s.Backup.Location != ""
 	})
-	c.Syncsh("import", "shop", "set_price", app.prices, "--type", "price=string")
-	for _, command := range app.oldCommands() {
-		c.Syncsh(command.before...)
-	}
+	c.Syncsh("import", "shop", "set_price", app.write("prices.csv", "item,price\ntea,$4.50\n"), "--type", "price=string")
+	eachStep(t, func(s step, _ row) {
+		if s.setUp != nil {
+			s.setUp(app)
+		}
+		if got := s.use(app); got.failed || strings.Contains(got.text, s.symptom) {
+			t.Errorf("%s: this must work under the last release, without %q:\n%s", s.feature, s.symptom, got.text)
+		}
+	})
 	c.Syncsh("backup", app.oldBackup)
 	app.checkAnswers()
 	app.oldLedger = app.ledgerVersion()
@@ -128,6 +135,7 @@ func (app *oldApplication) upgrade(nodes ...*nodetest.Member) {
 func (app *oldApplication) awaitUpgrade() {
 	c := app.c
 	c.CLI = ""
+	app.upgraded = true
 	c.Await("the new machine version", func() bool { return c.AwaitHealthy(3).Machine == luafsm.MachineVersion })
 	c.Await("the new ledger", func() bool { return app.ledgerVersion() > app.oldLedger })
 }
@@ -169,13 +177,6 @@ func (app *oldApplication) ledgerVersion() int {
 	}
 	app.c.T.Fatal("the cluster has no ledger")
 	return 0
-}
-
-func (app *oldApplication) refused(reason string, args ...string) {
-	app.c.T.Helper()
-	if out, err := app.c.Command(args...).CombinedOutput(); err == nil || !strings.Contains(string(out), reason) {
-		app.c.T.Errorf("syncsh %s: %v, want a refusal with %q:\n%s", strings.Join(args, " "), err, reason, out)
-	}
 }
 
 // checkAnswers attempts a sale that fails inside a module's pcall, retries a payment, and reads

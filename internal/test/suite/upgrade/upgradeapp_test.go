@@ -1,18 +1,20 @@
 package upgrade
 
 import (
-	"os"
 	"strings"
 	"testing"
-
-	"github.com/syncsh/syncsh/internal/test/nodetest"
 )
 
 // An application of the last release is upgraded by following UPGRADING.md and the changelog's "When
-// you upgrade". Each step is needed and works, and doctor then lists no script with old rules.
+// you upgrade". Each step works, and doctor then lists no script with old rules.
 func TestUpgradeApplicationOfRelease(t *testing.T) {
 	app := startOldApplication(t)
 	c := app.c
+	eachStep(t, func(s step, r row) {
+		if r.isFirst() {
+			s.follow(app)
+		}
+	})
 
 	// While the last member has the old binary, the startup files of the others change nothing.
 	app.upgrade(c.Nodes[:2]...)
@@ -24,27 +26,18 @@ func TestUpgradeApplicationOfRelease(t *testing.T) {
 	app.awaitUpgrade()
 	app.checkAnswers()
 
+	eachStep(t, func(s step, _ row) { s.follow(app) })
 	c.Syncsh("deploy", app.script)
-	if report, _ := c.Command("doctor").CombinedOutput(); strings.Contains(string(report), ".lua") {
-		t.Errorf("doctor lists a script:\n%s", report)
-	}
-
-	checkStep(t, "the text of a ledger's refusal", "Query `available`")
-	if got := c.Syncsh("call", "ledger", "available", "ann"); got != "100" {
-		t.Errorf("ann has %s available, want 100", got)
-	}
-	for _, command := range app.oldCommands() {
-		app.refused(command.refusal, command.before...)
-		checkStep(t, command.feature, command.advice)
-		c.Syncsh(command.after...)
+	if report := app.try("doctor"); strings.Contains(report.text, ".lua") {
+		t.Errorf("doctor lists a script:\n%s", report.text)
 	}
 	app.checkAnswers()
 	app.checkInventory()
 	c.AwaitEqual(3)
 }
 
-// The same application gets the new binary, and none of the changelog's steps. Nothing that it has
-// stored is lost, in the cluster or in its backups, and each command that no longer works says why.
+// The same application gets the new binary, and none of the changelog's steps. Nothing that it has stored is
+// lost, in the cluster or in its backups. Whatever no longer works says why, unless its step is marked as silent.
 func TestUnpreparedUpgradeOfApplicationOfRelease(t *testing.T) {
 	app := startOldApplication(t)
 	c := app.c
@@ -56,9 +49,16 @@ func TestUnpreparedUpgradeOfApplicationOfRelease(t *testing.T) {
 		t.Error("the visitor has lost her cart")
 	}
 
-	for _, command := range app.oldCommands() {
-		app.refused(command.refusal, command.before...)
-	}
+	eachStep(t, func(s step, r row) {
+		switch got := s.use(app); {
+		case !strings.Contains(got.text, s.symptom):
+			t.Errorf("%s: want %q after the upgrade, got:\n%s", s.feature, s.symptom, got.text)
+		case r.isSilent() && got.isLoud():
+			t.Errorf("%s: the changelog marks this change as silent, but it is reported:\n%s", s.feature, got.text)
+		case !r.isSilent() && !got.isLoud():
+			t.Errorf("%s: this change is silent, but the changelog doesn't say so:\n%s", s.feature, got.text)
+		}
+	})
 	c.Syncsh("deploy", app.script, "ledger", "queue", "kv")
 	app.checkAnswers()
 	app.checkInventory()
@@ -78,42 +78,5 @@ func TestUnpreparedUpgradeOfApplicationOfRelease(t *testing.T) {
 			t.Errorf("the counter is %s after a restore of %s, want %s", got, source, count)
 		}
 		restored.Stop(t)
-	}
-}
-
-// An oldCommand is one that works with the last release, and needs a step of the changelog.
-type oldCommand struct {
-	feature, advice string // how the step begins, and what it says
-	before, after   []string
-	refusal         string
-}
-
-func (app *oldApplication) oldCommands() []oldCommand {
-	importing := func(file string, flags ...string) []string {
-		return append([]string{"import", "shop", "set_price", file, "--type", "price=string"}, flags...)
-	}
-	return []oldCommand{
-		{
-			feature: "a CSV column of dates", advice: "`string` to keep the text", refusal: "--type",
-			before: importing("testdata/upgrade/dated.csv"),
-			after:  importing("testdata/upgrade/dated.csv", "--type", "since=string"),
-		},
-		{
-			feature: "a CSV file whose last rows", advice: "pass `--keep-sparse`", refusal: "--keep-sparse",
-			before: importing("testdata/upgrade/sparse.csv"),
-			after:  importing("testdata/upgrade/sparse.csv", "--keep-sparse"),
-		},
-	}
-}
-
-// checkStep checks that the changelog's step for a feature contains the advice that the test follows.
-func checkStep(t *testing.T, feature, advice string) {
-	t.Helper()
-	changelog, err := os.ReadFile("../../../../CHANGELOG.md")
-	nodetest.NoError(t, err)
-	_, rest, _ := strings.Cut(string(changelog), "\n| "+feature)
-	row, _, _ := strings.Cut(rest, "\n")
-	if !strings.Contains(row, advice) {
-		t.Fatalf("the changelog's step for %q is %q, want %q in it", feature, row, advice)
 	}
 }
