@@ -31,7 +31,8 @@ func TestRaisedQuotaOnTmpfsOutlastsTheRelease(t *testing.T) {
 	c.Dir = dir
 	addrs := wiretest.Addrs(t, 2)
 	start := func(p *nodetest.Member, program string) {
-		p.Binary = nodetest.LimitedProgram(t, program, memoryMiB)
+		p.LimitMemory(memoryMiB)
+		p.Args[2] = program // what the limiting shell executes
 		p.MustStart(t)
 	}
 	for _, addr := range addrs {
