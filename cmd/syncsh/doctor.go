@@ -36,8 +36,8 @@ a deploy to get this release's rules. It does not read the data or the backups
 
 The result of a check is ok, warn, fail or skip. Exits with 1 if a check failed.
 Without --connect, an unreachable cluster is only a warning, and --addr is checked
-too. A login can't probe UDP, so a cluster with a key needs --key-file, or that check
-is skipped.`,
+too. In a cluster with a key, the check of UDP is skipped without --key-file, since a
+login can't probe UDP.`,
 		Example: `  syncsh doctor --addr 127.0.0.1:7400 --data ./n1
   syncsh doctor -c 127.0.0.1:7400,127.0.0.1:7401 --key-file key`,
 		Args: cobra.NoArgs,

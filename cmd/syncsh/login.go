@@ -32,9 +32,7 @@ you can read that file.
 Commands without --connect then use that cluster and user, even if a node runs
 on this host; reach that node with -c 127.0.0.1:7400. The most recent login is
 the default, and -c syncsh://USER@HOST selects another. SYNCSH_CONNECT and
---key-file take precedence over saved logins.
-
---forget removes the named login, or else the most recent one.`,
+--key-file take precedence over saved logins.`,
 		Example: `  syncsh login
   syncsh login <anna.txt
   syncsh login --forget anna@10.0.0.1`,
@@ -47,7 +45,7 @@ the default, and -c syncsh://USER@HOST selects another. SYNCSH_CONNECT and
 			return names, cobra.ShellCompDirectiveNoFileComp
 		},
 	}
-	cmd.Flags().BoolVar(&forget, "forget", false, "remove a saved login")
+	cmd.Flags().BoolVar(&forget, "forget", false, "remove the named login, or else the most recent one")
 	cmd.Flags().BoolVar(&json, "json", false, "print JSON")
 	cmd.Flags().DurationVar(&timeout, "timeout", client.DefaultTimeout, "timeout for testing the connection string (SYNCSH_TIMEOUT)")
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error { return fromEnv(cmd.Flags(), "timeout") }

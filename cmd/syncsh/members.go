@@ -22,8 +22,7 @@ func newMembers() *cobra.Command {
 		Short: "List the cluster's members",
 		Long: `Lists the members known to the connected node. No leader is required: without
 one, the command shows that node's last known membership and exits with 0.
-ALIVE comes from gossip, which takes a few seconds to notice a failure.
-Exits with 3 if no node responds.`,
+ALIVE comes from gossip, which takes a few seconds to notice a failure.`,
 		Example: "  syncsh members",
 		Args:    cobra.NoArgs,
 	}

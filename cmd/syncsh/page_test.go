@@ -117,7 +117,7 @@ func writeHelp(b *strings.Builder, cmd *cobra.Command, shared *pflag.FlagSet) {
 	}
 
 	parts := []string{strings.TrimSuffix(cmd.UseLine(), " [flags]"), description}
-	if cmd.Example != "" {
+	if hasOwnExamples(cmd) {
 		parts = append(parts, "Examples:\n"+cmd.Example)
 	}
 	if own.HasFlags() {
@@ -131,6 +131,13 @@ func writeHelp(b *strings.Builder, cmd *cobra.Command, shared *pflag.FlagSet) {
 	for _, sub := range cmd.Commands() {
 		writeHelp(b, sub, shared)
 	}
+}
+
+// hasOwnExamples reports whether a command's examples show more than its name. The examples of a command that
+// only groups others are left to the sections of its subcommands.
+func hasOwnExamples(cmd *cobra.Command) bool {
+	isGroup := cmd.HasSubCommands() && !cmd.HasAvailableFlags()
+	return !isGroup && strings.TrimSpace(cmd.Example) != cmd.CommandPath()
 }
 
 // flagLinks returns a link for each group whose flags are all among names, and for each other flag.

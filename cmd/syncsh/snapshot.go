@@ -13,8 +13,8 @@ func newSnapshot() *cobra.Command {
 		Use:   "snapshot",
 		Short: "Take a snapshot on the connected node now",
 		Long: `Takes a snapshot on the connected node. The node first catches up with the leader,
-so that the snapshot includes every call acknowledged before. If that fails within
-half of --timeout, or with --stale, the snapshot has what the node has applied.
+so that the snapshot includes every call acknowledged before. It stops waiting after
+half of --timeout, or at once with --stale, and then saves what it has applied.
 Without --timeout or SYNCSH_TIMEOUT, the writing may take up to ten minutes.`,
 		Example: "  syncsh snapshot -c 127.0.0.1:7401",
 		Args:    cobra.NoArgs,
