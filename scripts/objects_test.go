@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -95,12 +96,24 @@ func writeSection(b *bytes.Buffer, o command.Object, d command.Description) {
 			fmt.Fprintf(b, "| **%s** | |\n%s", kind, strings.Join(rows, ""))
 		}
 	}
-	if len(shared) > 0 {
+	switch {
+	case len(shared) == 0:
+	case hasMethodsOf(o, model):
+		fmt.Fprintf(b, "\nIt also has all other methods of [`%s`](#%[1]s).\n", model.Name)
+	default:
 		fmt.Fprintf(b, "\nAs in [`%s`](#%[1]s): %s.\n", model.Name, strings.Join(shared, ", "))
 	}
 	if len(timers) > 0 {
 		fmt.Fprintf(b, "\nTimers call %s.\n", strings.Join(timers, " and "))
 	}
+}
+
+// hasMethodsOf reports whether an object has every method of the model.
+func hasMethodsOf(o, model command.Object) bool {
+	return !slices.ContainsFunc(model.Methods, func(m command.Method) bool {
+		_, ok := o.Method(m.Name)
+		return !ok
+	})
 }
 
 // cells returns a method's signature and description, escaped for a table.

@@ -9,8 +9,8 @@ import (
 )
 
 // difference describes one way in which syncsh's Lua is known to behave differently from Lua 5.1.
-// The tests that compare syncsh with Lua 5.1 use it to adjust what they expect. Its description,
-// reason and scope also form one row of a table in docs/reference/LIBRARY.md.
+// The tests that compare syncsh with Lua 5.1 use it to adjust what they expect. Its description
+// and reason also form one row of its scope's table in docs/reference/LIBRARY.md.
 type difference struct {
 	description, reason string // if description is empty, the difference is left out of the docs
 	scope               scope
@@ -27,7 +27,7 @@ const (
 )
 
 func (w scope) String() string {
-	return [...]string{"both", "methods", "client code"}[w]
+	return [...]string{"everywhere", "in methods", "in client code"}[w]
 }
 
 func (d difference) appliesTo(target scope) bool { return d.scope == everywhere || d.scope == target }
@@ -339,16 +339,22 @@ var differences = []difference{
 // calling Lua's type function on n undefined names.
 func nils(n int) string { return strings.TrimSuffix(strings.Repeat(`"nil", `, n), ", ") }
 
-const (
-	libraryDoc = "../../../docs/reference/LIBRARY.md"
-	tableHead  = "| different from Lua 5.1 | why | in |\n|---|---|---|\n"
-)
+const libraryDoc = "../../../docs/reference/LIBRARY.md"
 
-var updatePage = flag.Bool("update-page", false, "write the table of docs/reference/LIBRARY.md")
+var updatePage = flag.Bool("update-page", false, "write the tables of docs/reference/LIBRARY.md")
 
-// TestDifferencesAreDocumented checks that the table of differences from Lua in docs/reference/LIBRARY.md
-// matches the list in this file.
+// TestDifferencesAreDocumented checks that the tables of differences from Lua in docs/reference/LIBRARY.md
+// match the list in this file.
 func TestDifferencesAreDocumented(t *testing.T) {
+	for _, s := range []scope{everywhere, inMethods, inClientCode} {
+		checkTable(t, s)
+	}
+}
+
+// checkTable compares the table of one scope with the list or, with -update-page, writes it.
+func checkTable(t *testing.T, s scope) {
+	t.Helper()
+	tableHead := fmt.Sprintf("| %s | why |\n|---|---|\n", s)
 	b, err := os.ReadFile(libraryDoc)
 	if err != nil {
 		t.Fatal(err)
@@ -356,12 +362,12 @@ func TestDifferencesAreDocumented(t *testing.T) {
 	before, rest, found := strings.Cut(string(b), tableHead)
 	got, after, ended := strings.Cut(rest, "\n\n")
 	if !found || !ended {
-		t.Fatalf("%s has no table of differences", libraryDoc)
+		t.Fatalf("%s has no table of the differences %s", libraryDoc, s)
 	}
 	var rows []string
 	for _, d := range differences {
-		if d.description != "" {
-			rows = append(rows, fmt.Sprintf("| %s | %s | %s |", d.description, d.reason, d.scope))
+		if d.description != "" && d.scope == s {
+			rows = append(rows, fmt.Sprintf("| %s | %s |", d.description, d.reason))
 		}
 	}
 	want := strings.Join(rows, "\n")
