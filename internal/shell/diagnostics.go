@@ -32,9 +32,9 @@ type reporter struct {
 	collector diag.Collector
 	show      func(diag.Diagnostic)
 	shown     int // how many of the collector's diagnostics have been shown
-	// commented holds, by file, the code that may have comments to honour. It is at its original
-	// lines, even if it arrived in several inputs.
-	commented map[string]string
+	// sources maps each file to its code, if that code may have an ignore comment. The code keeps
+	// its original line numbers, even if it arrived in several inputs.
+	sources map[string]string
 }
 
 func (r *reporter) add(list ...diag.Diagnostic) {
@@ -47,42 +47,42 @@ func (r *reporter) add(list ...diag.Diagnostic) {
 
 // honour applies the "syncsh: ignore" comments of code that starts at the given line of a file.
 func (r *reporter) honour(file string, line int, code string) {
-	source := r.commented[file]
+	source := r.sources[file]
 	if line <= 1 {
 		source = ""
 	}
 	if strings.Contains(code, "syncsh:") {
 		source += strings.Repeat("\n", max(line-1-strings.Count(source, "\n"), 0)) + code + "\n"
 	}
-	if source != r.commented[file] {
-		r.commented[file] = source
+	if source != r.sources[file] {
+		r.sources[file] = source
 		r.collector.Honour(file, source)
 		r.collector.AddUnknownCodes(file)
 		r.add()
 	}
 }
 
-// forget lets the diagnostics that were shown be shown again.
+// forget clears the record of shown diagnostics, so that they can be shown again.
 func (r *reporter) forget() {
 	if r.shown == 0 {
 		return
 	}
 	r.collector, r.shown = diag.Collector{Policy: r.collector.Policy}, 0
-	for file, source := range r.commented {
+	for file, source := range r.sources {
 		r.collector.Honour(file, source)
 	}
 }
 
 func (s *Session) newReporter() *reporter {
-	r := &reporter{collector: diag.Collector{Policy: s.conf.Policy}, show: s.conf.Report, commented: map[string]string{}}
+	r := &reporter{collector: diag.Collector{Policy: s.conf.Policy}, show: s.conf.Report, sources: map[string]string{}}
 	if r.show == nil {
 		r.show = func(d diag.Diagnostic) { s.output.errorf("%s: %s\n", d.Level, d.Message()) }
 	}
 	return r
 }
 
-// Review prepares for running client code that starts at the given line of a file: it reads its
-// comments, and reports the escapes that Lua 5.1 lacks. It must be called from a task.
+// Review prepares for running client code that starts at the given line of a file. It reads the
+// code's comments, and reports the escapes that Lua 5.1 lacks. It must be called from a task.
 func (s *Session) Review(file string, line int, code string) {
 	s.reporter.honour(file, line, code)
 	for _, f := range lint.EscapesIn(code) {

@@ -497,7 +497,7 @@ func (s *Session) invokeAsync(l *lua.LState, object, name string) int {
 		s.Raise(l, &command.Error{Code: command.CodeOverloaded, Message: fmt.Sprintf("too many asynchronous calls in flight (%d)", s.work.open)})
 	}
 	h := &handle{proc: s.sched.current.proc, name: object + ":" + name}
-	if s.conf.World != nil || len(s.reporter.commented) > 0 { // this takes longer than the rest of the call
+	if s.conf.World != nil || len(s.reporter.sources) > 0 { // this takes longer than the rest of the call
 		h.place = CallerOf(l)
 	}
 	if m.Kind == command.Local {

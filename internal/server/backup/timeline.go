@@ -12,8 +12,8 @@ import (
 // TimelinePrefix starts the name of a subdirectory that holds a log.
 const TimelinePrefix = "log-"
 
-// A Timeline is one past of a cluster, whose log has a subdirectory of its own. A cluster begins a further
-// timeline if it can't continue the last one; see resume.go.
+// A Timeline is one branch of a cluster's log, with a subdirectory of its own. A cluster begins a new
+// timeline if it can't continue its last timeline; see resume.go.
 type Timeline struct {
 	Cluster string
 	Number  int // from 1
@@ -39,7 +39,7 @@ func ParseTimeline(name string) (Timeline, bool) {
 	return Timeline{m[1], number}, true
 }
 
-// IsTimeline reports whether a name is that of a log's subdirectory.
+// IsTimeline reports whether a name denotes a timeline's subdirectory.
 func IsTimeline(name string) bool {
 	_, ok := ParseTimeline(name)
 	return ok
@@ -49,7 +49,8 @@ func compareTimelines(a, b Timeline) int {
 	return cmp.Or(cmp.Compare(a.Cluster, b.Cluster), cmp.Compare(a.Number, b.Number))
 }
 
-// timelinesIn returns a cluster's timelines in a listing, oldest first. An empty id selects all clusters.
+// timelinesIn returns a cluster's timelines in a listing, oldest first. If cluster is empty, it returns
+// the timelines of all clusters.
 func timelinesIn(files []File, cluster string) (timelines []Timeline) {
 	for _, f := range files {
 		if l, ok := ParseTimeline(f.Name); ok && (cluster == "" || l.Cluster == cluster) {
@@ -60,7 +61,7 @@ func timelinesIn(files []File, cluster string) (timelines []Timeline) {
 	return slices.Compact(timelines)
 }
 
-// newestTimeline returns the timeline that a cluster continues, which may not exist yet.
+// newestTimeline returns the timeline that a cluster continues. That timeline may not exist yet.
 func newestTimeline(files []File, cluster string) Timeline {
 	if timelines := timelinesIn(files, cluster); len(timelines) > 0 {
 		return timelines[len(timelines)-1]
@@ -69,7 +70,7 @@ func newestTimeline(files []File, cluster string) Timeline {
 }
 
 // includes reports whether a backup was taken on the timeline. begin is when the timeline began, and until is
-// when the cluster's next one did, or 0. Both are in Unix milliseconds, while a name has whole seconds.
+// when the cluster's next timeline began, or 0. Both are in Unix milliseconds, while a backup's name has whole seconds.
 func (l Timeline) includes(n Name, begin, until int64) bool {
 	if n.Timeline != 0 {
 		return l == Timeline{n.Cluster, n.Timeline}
