@@ -204,7 +204,7 @@ tests:
           - exp_labels: {severity: warning, job: shop, instance: n3, alarm: quota_lowered}
             exp_annotations:
               summary: n3 has a lower quota than state_bytes
-              description: "The voters hold less than was set, so writes may be refused early. syncsh doctor shows the cause. See docs/SCALING.md, quota."
+              description: "The voters hold less than was set, so writes may be refused early. syncsh doctor shows the cause. See docs/reference/MEMORY.md, the highest quota."
       - alertname: SyncshAlarm
         eval_time: 2m
         exp_alerts:

@@ -22,9 +22,9 @@ func advisedFactor(t *testing.T, page string) int {
 // A node that is sized by the manual's rule holds its state without an alarm.
 func TestAdvisedMemoryHoldsTheState(t *testing.T) {
 	t.Parallel()
-	factor := advisedFactor(t, "docs/SCALING.md")
+	factor := advisedFactor(t, "docs/reference/MEMORY.md")
 	if other := advisedFactor(t, "README.md"); other != factor || factor < 1 {
-		t.Fatalf("SCALING.md advises %d times the state, and the README %d times", factor, other)
+		t.Fatalf("MEMORY.md advises %d times the state, and the README %d times", factor, other)
 	}
 	const stateBytes, rowBytes = 8 << 20, 256 << 10
 	n := startNode(t, Config{Name: "n1", Single: true, Memory: int64(factor) * stateBytes})

@@ -47,7 +47,7 @@ func undoBeside(c *nodetest.Cluster, cl *client.Client) {
 // memoryWarning matches doctor's warnings about the size of a node. Others depend on the host.
 var memoryWarning = regexp.MustCompile(`(?m)^(warn|fail) .*(memory|quota).*`)
 
-// TestSizing tries the size that docs/SCALING.md advises, with a million records and the default
+// TestSizing tries the size that docs/reference/MEMORY.md advises, with a million records and the default
 // quota, and prints each node's peak memory. No node may die or run low on memory, doctor must accept
 // the size, and an undo of the million must fit beside a node.
 func TestSizing(t *testing.T) {
