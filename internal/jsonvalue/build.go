@@ -63,8 +63,14 @@ func (b *builder) Bool(v bool) error      { return b.add(v) }
 func (b *builder) Number(f float64) error { return b.add(f) }
 func (b *builder) String(s string) error  { return b.add(b.own(s)) }
 
+// smallNumber converts a numeral, and reports whether it is too small to be a rounded integer.
+func smallNumber(text string) (float64, bool) {
+	f, err := strconv.ParseFloat(text, 64)
+	return f, err == nil && math.Abs(f) < 1<<53
+}
+
 func (b *builder) numeral(text string) error {
-	if f, err := strconv.ParseFloat(text, 64); err == nil && math.Abs(f) < 1<<53 {
+	if f, ok := smallNumber(text); ok {
 		return b.Number(f)
 	}
 	b.unresolved = true

@@ -21,6 +21,7 @@ type exchange struct {
 	by      time.Time // the deadline of the jobs that have yet to start
 
 	keepalive keepalive
+	args      []byte // the buffer for call.encoded
 
 	served      bool  // a job has reached the cluster, or a part of the response has been sent
 	unavailable error // set while every job has failed to reach the cluster
@@ -106,7 +107,7 @@ func (x *exchange) wait(j *job) error {
 		return err
 	}
 	j.leave = leave
-	ended := make(chan *job, 1)
+	ended := j.ownChannel()
 	x.a.run(x.request, j, ended)
 	if _, err := x.await(ended, nil); err != nil {
 		return err

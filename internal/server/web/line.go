@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/jsonvalue"
 )
 
 // answerLine responds to a batch of one call, which is what the Python and TypeScript clients send most.
@@ -33,24 +34,46 @@ func (x *exchange) answerLine(text []byte) error {
 		size += len(j.res.Values)
 	}
 	out := x.appendOutcome(make([]byte, 0, size), j, err)
+	j.recycle()
 	x.a.answers().send(x.w, append(out, '\n')) // an error means that the client is gone
 	return nil
 }
 
 // executeLine is execute for the text of a line.
 func (x *exchange) executeLine(text []byte) (*job, error) {
-	v, via, err := x.parseLine(text, nil)
+	c, err := x.parseCall(text)
 	if err != nil {
 		return nil, err
 	}
-	c, err := x.callOf(v)
-	if err != nil {
-		return nil, err
-	}
-	c.via = via
 	c.borrows = true
 	x.startKeepalive(nil, 0)
 	return x.execute(&c)
+}
+
+// parseCall parses a line that must be a call.
+func (x *exchange) parseCall(text []byte) (call, error) {
+	if c, ok := x.flatCall(text); ok {
+		return c, nil
+	}
+	v, via, err := x.parseLine(text, nil)
+	if err != nil {
+		return call{}, err
+	}
+	c, err := x.callOf(v)
+	c.via = via
+	return c, err
+}
+
+// flatArgsBytes is enough for the encoded arguments of most calls.
+const flatArgsBytes = 64
+
+// flatCall is a cheaper parseLine and callOf for the usual line: a permitted call whose arguments are scalars.
+func (x *exchange) flatCall(text []byte) (c call, ok bool) {
+	if x.args == nil {
+		x.args = make([]byte, 0, flatArgsBytes)
+	}
+	c.object, c.method, c.encoded, ok = jsonvalue.ParseFlatCall(x.args, text)
+	return c, ok && x.o.checkPublic(c.object, c.method) == nil
 }
 
 // parseLine parses a line. It also returns the client that sends the line, which is via unless the line names a user.
