@@ -14,6 +14,8 @@ const (
 type Recycler struct {
 	tables   reusable[Table]
 	contents [recycledRoomMax + 1]reusable[content] // by room
+
+	hasContents bool // any are in use, which few queries need
 }
 
 // reusable has allocations of one size. Those beyond used are zero.
@@ -51,6 +53,10 @@ func (s *Store) Recycle() {
 		*t = Table{}
 	}
 	r.tables.used = 0
+	if !r.hasContents {
+		return
+	}
+	r.hasContents = false
 	for room := range r.contents {
 		contents := &r.contents[room]
 		for _, c := range contents.all[:contents.used] {
@@ -82,5 +88,6 @@ func (s *Store) newContent(epoch uint64, l *layout, n int) *content {
 		return newContent(epoch, l, n)
 	}
 	size := &sizeFor[n]
+	s.recycler.hasContents = true
 	return s.recycler.contents[size.room].take(size.allocate).prepare(epoch, l, size.room)
 }

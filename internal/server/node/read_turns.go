@@ -98,7 +98,9 @@ func (ts *readTurns) add(d read) {
 	ts.queued++
 
 	c, id := u.client, d.query.Ticket.ID
-	delete(c.cancelled, id) // that was meant for an earlier query with this id
+	if c.cancelled != nil {
+		delete(c.cancelled, id) // that was meant for an earlier query with this id
+	}
 	if c.byID != nil {
 		c.byID[id] = e
 	}
@@ -227,7 +229,7 @@ func (ts *readTurns) remove(e *queuedRead) {
 		e.next.prev = e.prev
 	}
 	ts.queued--
-	if id := e.query.Ticket.ID; c.byID[id] == e { // a response frees its id before the turn ends
+	if id := e.query.Ticket.ID; c.byID != nil && c.byID[id] == e { // a response frees its id before the turn ends
 		delete(c.byID, id)
 	}
 	if u.first == nil {
