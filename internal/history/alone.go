@@ -81,7 +81,7 @@ func (p *Past) adoptDifferences(ctx context.Context, t, alone *tally, edited []c
 			byCall[call.index] = append(byCall[call.index], s)
 		}
 	}
-	err := p.eachSampled(ctx, calls.choose(t.machine.Size()), func(call original) error {
+	err := p.eachSampled(ctx, calls.choose(t.machine.Size()), nil, func(call original) error {
 		for _, s := range byCall[call.index] {
 			if err := p.examine(ctx, t, alone, s, edited, call); err != nil {
 				return err

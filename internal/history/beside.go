@@ -35,7 +35,7 @@ func (p *Past) deployedCopy(ctx context.Context, t *tally, scripts []command.Scr
 	if err != nil {
 		return replay{}, err
 	}
-	if !t.earlier.current && !mayDeploy(m, scripts, t.rules) {
+	if t.wasRejected && !t.earlier.current && !mayDeploy(m, scripts, t.rules) { // saves the copy, but migrates once more
 		return replay{}, nil
 	}
 	second, err := p.Copy(m)
@@ -57,6 +57,7 @@ func (p *Past) deployedCopy(ctx context.Context, t *tally, scripts []command.Scr
 		}
 	}
 	if err := deployWhole(ctx, second, scripts, t.rules); err != nil {
+		t.wasRejected = true
 		return replay{}, unlessRejected(ctx, err)
 	}
 	before, after := m.Publish(), second.Publish()
@@ -131,8 +132,12 @@ func (p *Past) beside(ctx context.Context, t *tally, scripts []command.Script, f
 		before := migrating
 		migrating, _ = m.Migrations()
 		stepped = stepped || migrating > 0
-		codeChanged, undone := hasCommand(e, changesCode), hasCommand(e, undoesAffected)
-		loadedAt = findCommand(e, loadsAffected)
+		codeChanged, undone := false, false
+		loadedAt = 0
+		if !hasOnlyCalls(e) {
+			codeChanged, undone = hasCommand(e, changesCode), hasCommand(e, undoesAffected)
+			loadedAt = findCommand(e, loadsAffected)
+		}
 		if second.machine != nil && undone {
 			t.skipEntry(e, real)
 		} else if second.machine != nil {
@@ -164,7 +169,7 @@ func (p *Past) beside(ctx context.Context, t *tally, scripts []command.Script, f
 			second, err = p.deployedCopy(ctx, t, scripts, final)
 		}
 		next = nextTimer(m)
-		return cmp.Or(err, check(e))
+		return cmp.Or(err, check(e), p.keepLateState(t))
 	})
 	if err == nil && second.machine != nil {
 		err = catchUp()
@@ -198,6 +203,17 @@ func changesCode(c *command.Command) bool {
 		return true
 	}
 	return c.Kind.Deploys() || c.CommitsLoad()
+}
+
+// hasOnlyCalls reports whether each command in e is a call of a method.
+func hasOnlyCalls(e raft.Entry) bool {
+	batch, _ := command.ReadBatch(e.Data, e.Span)
+	for _, cmd := range batch.Commands() {
+		if head, _, _ := command.Split(command.WithoutBy(cmd)); head.Kind != command.Call {
+			return false
+		}
+	}
+	return true
 }
 
 func hasCommand(e raft.Entry, matches func(*command.Command) bool) bool {

@@ -40,7 +40,8 @@ func (s *migrated) judge(g *Migration, r replay, reference *luafsm.Version) (err
 	unwitnessed := slices.DeleteFunc(slices.Clone(objects), func(name string) bool { return g.Compared && !r.hadData[name] })
 
 	losses := map[string]Loss{}
-	if len(g.Differences) > 0 {
+	onlyAdds := !slices.ContainsFunc(sheet.columns, func(c *column) bool { return !c.before.within(c.after) })
+	if len(g.Differences) > 0 && !onlyAdds {
 		sheet.walk(reference, objects, atReplayed)
 		sheet.walk(r.origin, unwitnessed, atOrigin)
 		sheet.walk(r.start, unwitnessed, atStart)

@@ -48,3 +48,33 @@ function S:migrate() for _, row in ipairs(self.rows) do row.cents = 0 end end`, 
 		t.Errorf("a replay in place weighs %d, and the unpacked state %d", weight, w.m.Weight())
 	}
 }
+
+// The sampled calls continue from a late state of the replay, unless one of them precedes that state.
+func TestSampleFindsFailuresBeforeAndAfterTheLateState(t *testing.T) {
+	box := func(version int, field string) []command.Script {
+		return []command.Script{{Name: "box.lua", Source: fmt.Sprintf(`local B = object("box", {version = %d})
+function B:init() self.rows = {} end
+function B:migrate() end
+function B.replicated:put(i) self.rows[i] = {%[2]s = i} end
+function B.replicated:take(i) local n = self.rows[i].%[2]s + 0 self.rows[i] = nil return n end
+function B.replicated:wait() end`, version, field)}}
+	}
+	for _, laterCalls := range []int{0, 300} {
+		fs := persist.NewMemFS()
+		w := newFakeNode(t, "n1", fs)
+		w.commit(command.AppendUpgrade(nil, luafsm.MachineVersion))
+		w.deploy(box(1, "old")...)
+		var last uint64
+		for i := range 400 {
+			last = w.commit(call("box", "put", i), call("box", "take", i))
+		}
+		for range laterCalls {
+			last = w.commit(call("box", "wait"))
+		}
+		r, err := open(t, "n1", fs).Rehearse(t.Context(), box(2, "new"), 0, last)
+		w.must(err)
+		if take := r.Methods[1]; take.Name != "box:take" || take.Failures() != sampledCallsMax {
+			t.Errorf("with %d later calls: %s has %d failures, want %d of box:take", laterCalls, take.Name, take.Failures(), sampledCallsMax)
+		}
+	}
+}

@@ -63,7 +63,9 @@ func (s sample) choose(stateBytes int64) (chosen []sampled) {
 // runSample runs each call of t's sample directly after a deploy of the scripts, and adds those that
 // fail to their method's differences.
 func (p *Past) runSample(ctx context.Context, t *tally, scripts []command.Script) error {
-	return p.eachSampled(ctx, t.latest.choose(t.machine.Size()), func(call original) error {
+	late := t.late
+	t.late = nil
+	return p.eachSampled(ctx, t.latest.choose(t.machine.Size()), late, func(call original) error {
 		now, err := p.runFirst(ctx, t, call, scripts)
 		if err != nil || now == nil {
 			return err
@@ -84,15 +86,29 @@ type original struct {
 	before *luafsm.Machine // has applied the earlier entries
 }
 
-// eachSampled replays the log, and stops at each of the calls, which are in log order.
-func (p *Past) eachSampled(ctx context.Context, calls []sampled, visit func(original) error) error {
+// lateShare is the part of a rehearsal's period that follows tally.late.
+const lateShare = 8
+
+// keepLateState sets t.late once the replay has reached the last part of its period. A busy method's sampled calls
+// are all in that part, so the earlier calls need no second replay.
+func (p *Past) keepLateState(t *tally) (err error) {
+	if left := t.To - uint64(t.machine.Index()); t.late == nil && 0 < left && left <= (t.To-t.From)/lateShare {
+		t.late, err = p.Copy(t.machine)
+	}
+	return err
+}
+
+// eachSampled replays the log, and stops at each of the calls, which are in log order. It continues the replay of m
+// if that precedes them all. m may be nil.
+func (p *Past) eachSampled(ctx context.Context, calls []sampled, m *luafsm.Machine, visit func(original) error) (err error) {
 	if len(calls) == 0 {
 		return nil
 	}
 	p.beginItems("sample calls", len(calls))
-	m, err := p.start(calls[0].index - 1)
-	if err != nil {
-		return err
+	if m == nil || m.Index() >= calls[0].index {
+		if m, err = p.start(calls[0].index - 1); err != nil {
+			return err
+		}
 	}
 	results := luafsm.Results{Each: nothing}
 	err = p.files.Entries(m.Index(), func(e raft.Entry, _ bool) error {

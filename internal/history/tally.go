@@ -28,9 +28,12 @@ type tally struct {
 	edited      map[string]bool       // see editedScripts
 	declared    map[string]string     // the declarations at the end, before or after the deploy
 	latest      sample                // of the compared calls, if Migrates is set
+	late        *luafsm.Machine       // see keepLateState
 	earlier     earlier
 	outdated    outdatedCounter
 	firstDeploy firstDeploy
+
+	wasRejected bool // the scripts could not be deployed on some state of the replay
 }
 
 // newTally returns a tally for the calls that m is about to replay. final is the setup after them.
