@@ -183,3 +183,17 @@ func TestTextThatOnlyResemblesDates(t *testing.T) {
 		t.Errorf("got %s, want rows of text", got)
 	}
 }
+
+// A trailing space keeps a cell from the fast path, and changes nothing else.
+func TestFastPathReadsLikeTheOther(t *testing.T) {
+	for _, cell := range []string{
+		"2026-03-04", "0000-01-01", "1969-12-31T23:59:59.75Z", "9999-12-31T23:59:59,999999999Z", "2026-03-04T5:06:07Z",
+		"2026-02-29", "2026-03-04T24:00:00Z", "2026-03-04T10:00Z", "2026-3-004", "2026-Mar-4",
+	} {
+		got, err := splitTime(cell)
+		want, wantErr := splitTime(cell + " ")
+		if err != wantErr || got != want {
+			t.Errorf("%s: got %+v (%v), want %+v (%v)", cell, got, err, want, wantErr)
+		}
+	}
+}

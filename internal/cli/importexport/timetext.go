@@ -41,6 +41,9 @@ func splitTime(text string) (w writtenTime, err error) {
 	if len(text) > timeBytesMax {
 		return w, errNoTime
 	}
+	if w.readISO(text) {
+		return w, nil
+	}
 	date := text
 	if colon := strings.IndexByte(text, ':'); colon >= 0 {
 		start := len(strings.TrimRight(text[:colon], digits))
@@ -54,6 +57,26 @@ func splitTime(text string) (w writtenTime, err error) {
 		date = text[:start] + year
 	}
 	return w, w.readDate(date)
+}
+
+// readISO is a fast path for the most common cells: a date of ISO 8601, alone or with a time in UTC.
+func (w *writtenTime) readISO(text string) bool {
+	hasClock := len(text) > len(time.DateOnly) && text[len(time.DateOnly)] == 'T' && strings.HasSuffix(text, "Z")
+	layout := time.DateOnly
+	if hasClock {
+		layout = time.RFC3339
+	} else if len(text) != len(layout) || text[len("2006")] != '-' {
+		return false
+	}
+	t, err := time.Parse(layout, text)
+	if err != nil {
+		return false
+	}
+	day := t.Truncate(24 * time.Hour)
+	w.setOnlyDay(day)
+	w.hasClock, w.hasOffset = hasClock, hasClock
+	w.clock = t.Sub(day)
+	return true
 }
 
 const digits = "0123456789"
@@ -118,7 +141,15 @@ func isAbbreviation(word string) bool {
 	return len(word) >= 3 && len(word) <= 5 && strings.Trim(word, "ABCDEFGHIJKLMNOPQRSTUVWXYZ") == ""
 }
 
-func isDigits(text string) bool { return strings.TrimLeft(text, digits) == "" }
+func isDigits(text string) bool { return afterDigits(text) == "" }
+
+// afterDigits is several times faster than strings.TrimLeft, which builds a set for each call.
+func afterDigits(text string) string {
+	for text != "" && '0' <= text[0] && text[0] <= '9' {
+		text = text[1:]
+	}
+	return text
+}
 
 // The layouts of a date whose parts are separated by single spaces. Those in arrays are in the order of DateOrders.
 var (
@@ -160,12 +191,16 @@ func (w *writtenTime) readDate(text string) error {
 func (w *writtenTime) setDay(date string, layouts ...string) error {
 	for _, layout := range layouts {
 		if day, err := time.Parse(layout, date); err == nil {
-			w.days = [...]time.Time{day, day, day}
-			w.fits = [...]bool{true, true, true}
+			w.setOnlyDay(day)
 			return nil
 		}
 	}
 	return errNoDate
+}
+
+func (w *writtenTime) setOnlyDay(day time.Time) {
+	w.days = [...]time.Time{day, day, day}
+	w.fits = [...]bool{true, true, true}
 }
 
 func (w *writtenTime) setDays(date string, layouts [len(DateOrders)]string) error {
@@ -187,7 +222,7 @@ func (w *writtenTime) setDays(date string, layouts [len(DateOrders)]string) erro
 func dateParts(text string) []string {
 	parts := make([]string, 0, 3)
 	for text != "" {
-		rest := strings.TrimLeft(text, digits)
+		rest := afterDigits(text)
 		isNumber := len(rest) < len(text)
 		if !isNumber {
 			rest = strings.TrimLeftFunc(text, unicode.IsLetter)
