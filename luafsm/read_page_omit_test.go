@@ -163,14 +163,71 @@ func TestPageRefusesBadFieldsAndKeys(t *testing.T) {
 	r.mustDeploy("varied.lua", variedRowsScript)
 	one := codec.AppendInt(nil, 1)
 	for want, q := range map[string]command.PageQuery{
-		fmt.Sprint("more than ", command.OmitMax): {Omit: make([]string, command.OmitMax+1)},
-		fmt.Sprint("more than ", command.KeysMax): {Keys: slices.Repeat([][]byte{one}, command.KeysMax+1)},
+		fmt.Sprint("more than ", command.OmitMax):   {Omit: make([]string, command.OmitMax+1)},
+		fmt.Sprint("more than ", command.KeysMax):   {Keys: slices.Repeat([][]byte{one}, command.KeysMax+1)},
+		fmt.Sprint("more than ", command.RangesMax): {Filter: command.PageFilter{Ranges: make([]command.FieldRange, command.RangesMax+1)}},
 		"at most 100": {Omit: []string{strings.Repeat("x", command.OmitBytesMax+1)}},
 		"too deep":    {Keys: [][]byte{codec.AppendArrayLen(codec.AppendArrayLen(nil, 1), 0)}},
 	} {
 		q.Object = "varied"
 		if res := r.query(command.AppendPageQuery(nil, q)); res.Code != command.CodeBadArgument || !strings.Contains(res.Message, want) {
 			t.Errorf("got %s, want an error with %q", show(res), want)
+		}
+	}
+}
+
+// A filter leaves out exactly the records that it describes, except for one that ends a page.
+func TestPagesPassOverOnlyTheDescribedRecords(t *testing.T) {
+	r := newRig(t)
+	r.mustDeploy("varied.lua", variedRowsScript+`
+function V.replicated:fill(from) for i = from, from + 2999 do self.rows["z" .. i] = {a = -1} end end`)
+	for from := 1; from < 1200; from += 200 {
+		r.call("varied", "add", from, from+199)
+	}
+	const filled = 9000
+	for from := 0; from < filled; from += 3000 {
+		r.call("varied", "fill", from)
+	}
+	known := []string{"a", "b", "c", "items"}
+	for i := range 40 {
+		known = append(known, fmt.Sprint("f", i+1))
+	}
+	isDescribed := func(e command.Entry) bool {
+		if row := codec.NewReader(e.Value); row.Peek() != codec.KindMap || row.MapLen() == 0 {
+			return false
+		}
+		outside := true
+		for _, field := range entriesOf(e.Value) {
+			key, value := codec.NewReader(field.Key), codec.NewReader(field.Value)
+			if key.Peek() != codec.KindString {
+				return false
+			}
+			name := key.String()
+			if !slices.Contains(known, name) {
+				return false
+			}
+			if name == "a" && value.Peek() != codec.KindInt {
+				return false
+			} else if name == "a" {
+				n := value.Int()
+				outside = n < 300 || n > 700
+			}
+		}
+		return outside
+	}
+	for _, packs := range []bool{false, true} {
+		if packs {
+			for r.m.store.PackAhead(0) {
+			}
+			r.mustApply(command.AppendCreate(nil, 0, 0, "other", "varied")) // makes a new version
+		}
+		q := command.PageQuery{Object: "varied", Path: command.Path{codec.AppendString(nil, "rows")}, Entries: command.AllEntries, Bytes: 1 << 20}
+		whole := r.pagedEntries(q)
+		want := slices.DeleteFunc(slices.Clone(whole), isDescribed)
+		q.Filter = command.PageFilter{Ranges: []command.FieldRange{{Field: "a", Least: 300, Most: 700}}, Known: known}
+		got := r.pagedEntries(q)
+		if len(whole)-len(want) <= filled || len(got) != len(want)+1 || !slices.EqualFunc(slices.DeleteFunc(got, isDescribed), want, sameEntry) {
+			t.Errorf("packed %v: got %d of %d entries, want the %d undescribed ones and one more", packs, len(got), len(whole), len(want))
 		}
 	}
 }

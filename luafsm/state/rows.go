@@ -1,6 +1,8 @@
 package state
 
 import (
+	"slices"
+
 	"github.com/syncsh/syncsh/internal/codec"
 	lua "github.com/yuin/gopher-lua"
 )
@@ -13,8 +15,7 @@ const omissionFieldsMax = 128
 // It is not safe for concurrent use.
 type RowEncoder struct {
 	encoder encoder
-	omitted map[string]bool
-	longest int // the length of the longest omitted name
+	omitted FieldSet
 
 	layout    *layout // the layout of the last compact row, which most other rows share
 	positions []uint8 // the positions of the fields in layout that are not omitted
@@ -24,18 +25,13 @@ type RowEncoder struct {
 // NewRowEncoder returns an encoder for rows that view can read. It leaves out the named fields of each record,
 // which is a table with few entries and without a sequence.
 func NewRowEncoder(view *Version, omit []string) *RowEncoder {
-	r := &RowEncoder{encoder: encoder{view: view}, omitted: make(map[string]bool, len(omit))}
-	for _, name := range omit {
-		r.omitted[name] = true
-		r.longest = max(r.longest, len(name))
-	}
-	return r
+	return &RowEncoder{encoder: encoder{view: view}, omitted: NewFieldSet(omit)}
 }
 
 // Keep stops the omission of a field.
 func (r *RowEncoder) Keep(name string) {
-	if r.omitted[name] {
-		delete(r.omitted, name)
+	if r.omitted.names[name] {
+		delete(r.omitted.names, name)
 		r.layout = nil
 	}
 }
@@ -83,11 +79,7 @@ func (e *encoder) fields(b []byte, t *Table, items []item) (_ []byte, err error)
 }
 
 func (r *RowEncoder) mayOmit(c *content) bool {
-	return len(r.omitted) > 0 && c.len() == 0 && 0 < c.count() && c.count() <= omissionFieldsMax
-}
-
-func (r *RowEncoder) omits(k key) bool {
-	return k.isString() && len(k.s) <= r.longest && r.omitted[k.s]
+	return len(r.omitted.names) > 0 && c.len() == 0 && 0 < c.count() && c.count() <= omissionFieldsMax
 }
 
 // keptItems returns the entries of a record that are not omitted. They are valid until the next call.
@@ -96,14 +88,14 @@ func (r *RowEncoder) keptItems(c *content) []item {
 	switch {
 	case c.packed:
 		c.packedTable().each(0, func(k key, e encoded) bool {
-			if !r.omits(k) { // e.value allocates
+			if !r.omitted.has(k) { // e.value allocates
 				r.items = append(r.items, item{k, e.value()})
 			}
 			return true
 		})
 	case c.wide:
 		c.mapEach(func(k key, v lua.LValue) bool {
-			if !r.omits(k) {
+			if !r.omitted.has(k) {
 				r.items = append(r.items, item{k, v})
 			}
 			return true
@@ -123,7 +115,7 @@ func (r *RowEncoder) keptPositions(l *layout) []uint8 {
 		r.layout = l
 		r.positions = r.positions[:0]
 		for j, k := range l.keys() {
-			if !r.omits(k) {
+			if !r.omitted.has(k) {
 				r.positions = append(r.positions, uint8(j))
 			}
 		}
@@ -161,4 +153,48 @@ func (r *RowEncoder) Ahead(t *Table, next func() (key, value lua.LValue, ok bool
 		taken++
 		return keys[taken-1], values[taken-1], true
 	}
+}
+
+// A FieldSet is a set of names that records may have. It is not safe for concurrent use.
+type FieldSet struct {
+	names   map[string]bool
+	longest int     // the length of the longest name
+	covered *layout // the last compact layout that Covers has accepted
+}
+
+// NewFieldSet returns the set of the given names.
+func NewFieldSet(names []string) FieldSet {
+	s := FieldSet{names: make(map[string]bool, len(names))}
+	for _, name := range names {
+		s.names[name] = true
+		s.longest = max(s.longest, len(name))
+	}
+	return s
+}
+
+func (s *FieldSet) has(k key) bool { return k.isString() && len(k.s) <= s.longest && s.names[k.s] }
+
+// Covers reports whether a table has entries, and each of its keys is in the set.
+func (s *FieldSet) Covers(view *Version, row *Table) bool {
+	c := row.readAll(view)
+	covers := c.len() == 0 && 0 < c.count() && c.count() <= len(s.names)
+	switch {
+	case !covers, c.layout == s.covered:
+	case c.packed:
+		c.packedTable().each(0, func(k key, _ encoded) bool {
+			covers = s.has(k)
+			return covers
+		})
+	case c.wide:
+		c.mapEach(func(k key, _ lua.LValue) bool {
+			covers = s.has(k)
+			return covers
+		})
+	default:
+		covers = !slices.ContainsFunc(c.keys(), func(k key) bool { return !s.has(k) })
+		if covers {
+			s.covered = c.layout
+		}
+	}
+	return covers
 }

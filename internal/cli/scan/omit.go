@@ -1,6 +1,6 @@
 package scan
 
-// This file reads a table without the fields that the reader has no use for.
+// This file reads a table without the fields and records that the reader has no use for.
 
 import (
 	"errors"
@@ -11,6 +11,13 @@ import (
 // Pages calls yield for each page of the table at path, beginning with page, the first one for All(path).
 // The records of the next page may lack the fields that yield returns.
 func (c *Cursor) Pages(path command.Path, page command.TablePage, yield func(command.TablePage) (omit []string, err error)) error {
+	return c.FilteredPages(path, page, func() command.PageFilter { return command.PageFilter{} }, yield)
+}
+
+// FilteredPages is like Pages, but the next page may also lack the records that the result of filter describes.
+// That result may have at most command.RangesMax ranges, whose names must fit command.OmitBytesMax.
+func (c *Cursor) FilteredPages(path command.Path, page command.TablePage, filter func() command.PageFilter,
+	yield func(command.TablePage) (omit []string, err error)) error {
 	for q := All(path); ; {
 		omit, err := yield(page)
 		if err != nil || !page.More {
@@ -19,16 +26,36 @@ func (c *Cursor) Pages(path command.Path, page command.TablePage, yield func(com
 		if n := len(page.Entries); n > 0 {
 			q.Key = page.Entries[n-1].Key
 		}
-		q.Omit = nil
-		for _, name := range omit {
-			if len(q.Omit) < command.OmitMax && len(name) <= command.OmitBytesMax {
-				q.Omit = append(q.Omit, name)
-			}
-		}
-		if page, err = c.Page(q); err != nil {
+		q.Omit = namesThatFit(omit)
+		q.Filter = filter()
+		q.Filter.Known = namesThatFit(q.Filter.Known)
+		if page, err = c.filteredPage(q); err != nil {
 			return err
 		}
 	}
+}
+
+// namesThatFit returns as many names as a query can list.
+func namesThatFit(names []string) (fitting []string) {
+	for _, name := range names {
+		if len(fitting) < command.OmitMax && len(name) <= command.OmitBytesMax {
+			fitting = append(fitting, name)
+		}
+	}
+	return fitting
+}
+
+// filteredPage is like Page, but does without the filter on a node of the last release, which rejects it.
+func (c *Cursor) filteredPage(q command.PageQuery) (command.TablePage, error) {
+	if len(q.Filter.Ranges) > 0 && !c.cannotFilter {
+		page, err := c.Page(q)
+		if failed, ok := errors.AsType[*command.Error](err); !ok || failed.Code != command.CodeBadArgument {
+			return page, err
+		}
+		c.cannotFilter = true
+	}
+	q.Filter = command.PageFilter{}
+	return c.Page(q)
 }
 
 // EachWithout is like Each, but the records may lack the fields that unwanted has returned after an earlier page.

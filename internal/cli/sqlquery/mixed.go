@@ -55,6 +55,8 @@ func (d *database) answerUnlessMixed(conditions []condition, columns []string, o
 	err = d.answerWithIndexes(conditions, columns, held)
 	d.Text = original
 	switch {
+	case failed.found != 0 && d.ranges != nil && !held.released: // the other rows may show that a column has both types
+		return errNeedsAllRows
 	case failed.found != 0:
 		return check.refusal(*failed)
 	case err != nil:
