@@ -90,6 +90,9 @@ func TestProbingWatchIsNotLogged(t *testing.T) {
 	defer cl.Close()
 	_, err := cl.AddUser(t.Context(), "worker", "call:queue.*")
 	mustSucceed(t, err)
+	for n.users()["worker"].Name == "" { // the response may leave before the node's list has the user
+		time.Sleep(time.Millisecond)
+	}
 	for _, object := range []string{"queue", "ledger"} {
 		_, err := n.Watch(n.users()["worker"], wire.Watch{Object: object}, patience, func() {})
 		if client.CodeOf(err) != client.CodeDenied {
