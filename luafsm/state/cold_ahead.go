@@ -118,31 +118,44 @@ func (n *setNode) announce() {
 	ahead.flush()
 }
 
-// announceRewrites announces the pages that a step of the spiller will read in order to rewrite them, if it begins with
-// the child at turn, and frees the given bytes. A round lasts long enough for the system to have dropped those pages.
-func (n *node) announceRewrites(turn, bytes int) {
-	var ahead readAhead
+// addRewrites adds the pages below n that a step of the spiller will read in order to rewrite them. That step begins
+// with the child at turn on each level, and frees the given bytes. addRewrites returns the bytes that remain after n.
+//
+// A round lasts long enough for the system to have dropped those pages. Scattered writes change only a few leaves of
+// each parent, so a step that announced one parent at a time would wait for the disk at each.
+func (r *readAhead) addRewrites(n *node, turn, bytes int) int {
+	if n.kids == nil {
+		return bytes - r.addChanged(n.cold, n.items)
+	}
 	for j := 0; j < len(n.kids) && bytes > 0; j++ {
-		if kid := n.kids[(j+turn)%len(n.kids)]; kid.cold != nil && !kid.settled {
-			bytes -= ahead.addChanged(kid.cold, kid.items)
+		if kid := n.kids[(j+turn)%len(n.kids)]; !kid.settled {
+			bytes = r.addRewrites(kid, turn, bytes)
 		}
 	}
-	ahead.flush()
+	return bytes
 }
 
-func (n *intNode) announceRewrites(turn, bytes int) {
-	var ahead readAhead
-	var cells [intsMax]cell
+// addIntRewrites is like addRewrites, for the tree of indexes.
+func (r *readAhead) addIntRewrites(n *intNode, turn, bytes int) int {
+	if n.kids == nil {
+		var cells [intsMax]cell
+		return bytes - r.addChanged(n.cold, n.appendCells(cells[:0]))
+	}
 	for j := 0; j < len(n.kids) && bytes > 0; j++ {
-		if kid := n.kids[(j+turn)%len(n.kids)]; kid.cold != nil && !kid.settled {
-			bytes -= ahead.addChanged(kid.cold, kid.appendCells(cells[:0]))
+		if kid := n.kids[(j+turn)%len(n.kids)]; !kid.settled {
+			bytes = r.addIntRewrites(kid, turn, bytes)
 		}
 	}
-	ahead.flush()
+	return bytes
 }
 
-// addChanged is like add, for the parts of a leaf that can take some of its overlay. It returns how much they can take.
-func (r *readAhead) addChanged(e *extent, overlay []cell) (bytes int) {
+// addChanged is like add, for the parts of a leaf that can take some of its overlay. It returns about the bytes that
+// Store.spillLeaf will count for that leaf.
+func (r *readAhead) addChanged(e *extent, overlay []cell) int {
+	if e == nil {
+		return decodedBytes + spillableBytes(overlay)
+	}
+	bytes := decodedBytes
 	for i := range e.partCount() {
 		if spillable := spillableBytes(e.overlayOf(i, overlay)); spillable > 0 {
 			r.add(e.part(i).page)
@@ -150,4 +163,17 @@ func (r *readAhead) addChanged(e *extent, overlay []cell) (bytes int) {
 		}
 	}
 	return bytes
+}
+
+// announceStep announces the pages that the current step will rewrite in a wide content.
+func (sp *spiller) announceStep(c *content) {
+	var ahead readAhead
+	left := sp.left
+	if c.tree != nil && !c.tree.settled {
+		left = ahead.addRewrites(c.tree, sp.turn, left)
+	}
+	if c.ints != nil && !c.ints.settled {
+		ahead.addIntRewrites(c.ints, sp.turn, left)
+	}
+	ahead.flush()
 }

@@ -33,6 +33,7 @@ func (s *Store) settleTable(t *Table) bool {
 		}
 		return settled
 	}
+	s.spiller.announceStep(c)
 	if c.tree != nil && !c.tree.settled {
 		s.ForgetLookup()
 		c = t.mut()
@@ -77,7 +78,6 @@ func (s *Store) settleTree(n *node) *node {
 		s.writeAt(n.items[i].key())
 		s.freezeValue(&n.items[i])
 	}
-	n.announceRewrites(sp.turn, sp.left)
 	for j := range n.kids {
 		i := (j + sp.turn) % len(n.kids)
 		if !n.kids[i].settled && sp.left > 0 {
@@ -100,7 +100,6 @@ func (s *Store) settleInts(n *intNode) *intNode {
 	}
 	sp := &s.spiller
 	n = s.ownInts(n)
-	n.announceRewrites(sp.turn, sp.left)
 	for j := range n.kids {
 		i := (j + sp.turn) % len(n.kids)
 		if !n.kids[i].settled && sp.left > 0 {
