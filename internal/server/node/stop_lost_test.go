@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"fmt"
+	"math"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/server/replica"
 	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/persist"
 )
@@ -100,6 +102,46 @@ function R.query:sum() return sum() end`)
 			await(t, n)
 			checkText(t, dial(t, n), 12)
 		})
+	}
+}
+
+// overfullVersions retains more than any limit.
+type overfullVersions struct{ retainer }
+
+func (overfullVersions) Retained() int64 { return math.MaxInt64 }
+
+// An applier that waits for a snapshot's version ends once that snapshot has failed to read, so the directory is unlocked.
+func TestLossEndsTheWaitForASnapshot(t *testing.T) {
+	effort.Long(t)
+	t.Parallel()
+	unreadable := &unreadableScratchFS{FS: persist.NewMemFS()}
+	fs := &slowDumpFS{FS: unreadable}
+	var waiter atomic.Pointer[Node]
+	cfg := Config{Name: "n1", Single: true, Data: dataForMemFS(t), Memory: spillMemory, FS: fs, segmentBytes: 1 << 20}
+	cfg.onWork = func(*replica.Work) {
+		if n := waiter.Load(); n != nil && n.pins.snapshotting() {
+			unreadable.broken.Store(true)
+			n.freeVersions(overfullVersions{})
+		}
+	}
+	n := startNode(t, cfg)
+	cl := deployTexts(t, n, 8)
+	mustForTexts(t, cl, "add", 0, 2*textsPerRoom)
+	_, err := cl.Snapshot(t.Context())
+	mustSucceed(t, err)
+
+	mustForTexts(t, cl, "flip", 0, textsPerCall)
+	fs.write.Store(int64(200 * time.Millisecond))
+	waiter.Store(n)
+	go cl.Snapshot(t.Context())
+	awaitCondition(t, "the snapshot", func() bool { return n.dumps.current.Load() != nil })
+	go cl.Call(t.Context(), "texts", "ignore", "")
+	awaitCondition(t, "the directory's lock", func() bool {
+		lock, err := fs.Lock(filepath.Join(cfg.Data, "lock"))
+		return err == nil && lock.Close() == nil
+	})
+	if err := n.Stop(t.Context()); !strings.Contains(fmt.Sprint(err), "can't read the scratch file") {
+		t.Errorf("the node has stopped with %v", err)
 	}
 }
 
