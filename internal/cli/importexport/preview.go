@@ -77,7 +77,7 @@ func (p *preview) survey(first, last int, o *Options) (s survey) {
 		return s
 	}
 	file, isWhole := p.open()
-	lines := bufio.NewScanner(file)
+	lines := bufio.NewScanner(fillingReader{file})
 	lines.Buffer(make([]byte, sampleBytes), rowBytesMax)
 	for n := 1; (last == 0 || n <= last) && lines.Scan(); n++ {
 		line := lines.Bytes()
@@ -93,6 +93,19 @@ func (p *preview) survey(first, last int, o *Options) (s survey) {
 		s.lastLine = nil
 	}
 	return s
+}
+
+// A fillingReader fills each buffer. A bufio.Scanner searches its whole line again after each read, so short reads
+// would take quadratic time for a JSON array on one line.
+type fillingReader struct{ io.Reader }
+
+func (r fillingReader) Read(p []byte) (n int, err error) {
+	for n < len(p) && err == nil {
+		var more int
+		more, err = r.Reader.Read(p[n:])
+		n += more
+	}
+	return n, err
 }
 
 func (s survey) encodingAdvice() string {
