@@ -199,11 +199,12 @@ func (tr *tracker) armWritten(c *tracked) {
 	}
 }
 
-// noteDeadline follows a write that adds or removes the entry of a deadline. Only those that are due matter, and only
-// to observers.
+// noteDeadline follows a write that adds or removes the entry of a deadline. Observers learn only of those
+// that are due.
 func (tr *tracker) noteDeadline(o *object, ix *index, entry string, added bool) {
 	x := tr.x
 	due, ok := dueTime(entry)
+	x.addedDeadline = x.addedDeadline || (ok && added)
 	switch {
 	case !ok || due > x.clock:
 	case added:

@@ -2,6 +2,7 @@ package luafsm
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/luafsm/state"
@@ -513,5 +514,32 @@ function T.replicated:run() return "ran" end`,
 		run:     func(r *rig) string { return r.deployAndRun(scriptWithBody(`for i = 1, 1001 do emit("e") end`)).Message },
 		with:    "t.lua:4: too many events in one call; emit at most 1000, each with more data",
 		without: "t.lua:4: too many events in one call; emit at most 1000, or make at most 1000 payments: work in pages, with one call for each",
+	},
+	"quirkEventsInCall": {
+		run: func(r *rig) string {
+			r.set(command.DerivedQuota, 64<<10)
+			r.set("instructions", 100_000_000)
+			r.mustDeploy("t.lua", `local T = object "t"
+function T.replicated:run(writes)
+  for i = 1, writes do self.n = i end
+  for i = 1, 1000 do emit("e") end
+end`)
+			const writeBytes, spare = 56, 50_000 // the events' values fit, but not their entries
+			message := r.call("t", "run", int(r.m.meter.writeLimit()-spare)/writeBytes).Message
+			return fmt.Sprint("exceeds the write limit: ", strings.Contains(message, textWriteLimit))
+		},
+		with:    "exceeds the write limit: true",
+		without: "exceeds the write limit: false",
+	},
+	"quirkOnlyTimersReserve": {
+		run: func(r *rig) string {
+			r.mustDeploy("t.lua", `local T = object "t"
+function T:init() self.ready, self.taken, self.deadlines = {{}}, {}, {} end
+function T.replicated:run() self.taken[1], self.deadlines[1] = table.remove(self.ready), ("x"):rep(500) end`)
+			r.fillQuota()
+			return r.call("t", "run").Code.String()
+		},
+		with:    "budget",
+		without: "ok",
 	},
 }

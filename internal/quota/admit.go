@@ -2,7 +2,7 @@ package quota
 
 import "cmp"
 
-// Overdraft is enough for about 200 reservations of the built-in queues. Further workers wait.
+// Overdraft is enough for at least 200 reservations of the built-in queues. Further workers wait.
 const Overdraft = 256 << 10
 
 // Excess says why the usage may already be above the growth limit.
@@ -23,6 +23,8 @@ type Transaction struct {
 	Lost func() int64
 	// Reserves reports whether the transaction reserves a job.
 	Reserves func() bool
+	// Returns reports whether the transaction returns a reserved job without freeing a timer.
+	Returns func() bool
 }
 
 // A Verdict says whether a transaction is admitted, and why.
@@ -37,7 +39,8 @@ const (
 	Excused
 	// Overdrawn admits a reservation, since a queue shrinks only after it has grown. Calls that only add data can't
 	// use the overdraft, so producers can't take it from the workers. But nothing makes a reservation return its bytes,
-	// so it can stay exhausted, as by failed jobs that wait for their backoff.
+	// so it can stay exhausted, as by failed jobs that wait for their backoff. The return of a reserved job has a second
+	// overdraft, because it may need a timer even then.
 	Overdrawn
 )
 
@@ -50,6 +53,8 @@ func (l *Limits) Admit(tx Transaction, e Excess) Verdict {
 	case tx.Usage <= limit+l.excusedMax(e) && tx.Usage-tx.Lost() <= tx.Ceiling:
 		return Excused
 	case tx.Usage <= limit+e.Excused && tx.Reserves():
+		return Overdrawn
+	case tx.Usage <= limit+e.Excused+l.overdraft() && tx.Returns():
 		return Overdrawn
 	}
 	return Refused
