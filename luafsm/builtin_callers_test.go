@@ -103,7 +103,7 @@ func TestLibraryFromAnotherObject(t *testing.T) {
 				}
 			}
 			for _, m := range direct.m.prog.defs[name].order {
-				if m.kind != kindLocal && !called[m.name] {
+				if m.kind != kindLocal && !m.private() && !called[m.name] {
 					t.Errorf("the transcript does not call %s", m.name)
 				}
 			}

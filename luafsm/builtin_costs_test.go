@@ -70,7 +70,7 @@ o:reset() o:sort()`},
 	"pqueue": {fill: queueFill, constant: queueCalls},
 	"lock": {limit: 1000, fill: `o:try_acquire(k, "a", 9) if i <= n / 10 then o:acquire("busy", k, 9) end`, constant: `o:try_acquire("new", "a", 9)
 o:prolong("new", "a", 5)
-o:expire("new", select(3, o:is_acquired("new")))
+o:expire("new", select(3, o:is_acquired("new"))) o:expire_due()
 o:release("busy", "k1")`, linear: "o:acquire('busy', 'last', 9)\no:release('busy', 'last')"},
 	"rwlock": {limit: 1000, fill: `o:try_acquire(k, "a", "read", 9) if i <= n / 10 then o:acquire("busy", k, "write", 9) end`, constant: `o:try_acquire("new", "a", "read", 9)
 o:prolong("new", "a", 5)
@@ -141,7 +141,7 @@ o:forget(next(o.dead))
 o:add(1, {key = "new", delay = 60})
 o:add(2, {key = "k1", replace = true})
 o:find("k2") o:cancel("k2")
-o:promote()
+o:promote() o:expire_due()
 o:pause() o:is_paused() o:resume()
 o:explain(next(o.taken), "why") o:give_up((next(o.taken)))
 o:snooze(next(o.taken), 60)

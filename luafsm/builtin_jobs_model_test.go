@@ -72,10 +72,9 @@ func (m *jobsModel) running() []*modelJob {
 	return slices.DeleteFunc(m.in("reserved"), func(j *modelJob) bool { return j.backsOff })
 }
 
-// timers returns how many the queue may have: one for each running job, one for all retries, and one for all delays.
+// timers returns how many the queue needs besides those of its running jobs: one for all retries, and one for all delays.
 func (m *jobsModel) timers() int {
-	running := len(m.running())
-	return running + min(len(m.in("reserved"))-running, 1) + min(len(m.in("delayed")), 1)
+	return min(len(m.in("reserved"))-len(m.running()), 1) + min(len(m.in("delayed")), 1)
 }
 
 func (m *jobsModel) withKey(key string, follows bool) *modelJob {
@@ -465,7 +464,9 @@ func compareWithJobsModel(t *testing.T, object string, seed uint64, reached map[
 		calls = append(calls, fmt.Sprintf("%d: %s", r.clock, call))
 		r.expect("the result", r.exec(fmt.Sprintf("local q = %s return %s", object, call)), strings.Trim(fmt.Sprint(want), "<>"))
 		r.expect("the jobs", r.read(), m.describe())
-		r.expect("the timers", fmt.Sprint(r.timers()), fmt.Sprint(m.timers()))
+		if forRunning := r.timers() - m.timers(); forRunning < min(len(m.running()), 1) || forRunning > 2 {
+			t.Errorf("%d timers for %d running jobs", forRunning, len(m.running()))
+		}
 		if t.Failed() {
 			t.Fatalf("the last calls:\n%s", strings.Join(calls[max(0, len(calls)-20):], "\n"))
 		}

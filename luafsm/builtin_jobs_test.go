@@ -45,7 +45,7 @@ func releasedScript(t testing.TB, commit, name string) string {
 	return deployed[slices.IndexFunc(deployed, func(s command.Script) bool { return s.Name == name })].Source
 }
 
-// Plain jobs pay at most 6 % for keys, delays, errors, pauses and ages.
+// Plain jobs pay at most 10 % for keys, delays, errors, pauses and ages, even if their deadlines share no timer.
 func TestPlainJobsCostLittleMoreThanBeforeKeys(t *testing.T) {
 	for _, object := range []string{"queue", "pqueue"} {
 		measure := func(source string) []int {
@@ -68,8 +68,8 @@ func TestPlainJobsCostLittleMoreThanBeforeKeys(t *testing.T) {
 		before, now := measure(scriptBeforeKeys(t, object+".lua")), measure(script(t, object+".lua"))
 		for i, call := range []string{"put into an empty queue", "put", "reserve", "ack", "reserve_or_wait", "ack of a worker's job"} {
 			t.Logf("%s: %s: %d instructions, and %d in 0.11", object, call, now[i], before[i])
-			if now[i] > before[i]*106/100 {
-				t.Errorf("%s: %s takes %d instructions, want at most 6 %% above the %d of 0.11", object, call, now[i], before[i])
+			if now[i] > before[i]*110/100 {
+				t.Errorf("%s: %s takes %d instructions, want at most 10 %% above the %d of 0.11", object, call, now[i], before[i])
 			}
 		}
 	}

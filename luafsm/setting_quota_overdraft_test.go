@@ -89,7 +89,7 @@ func TestQueuesDrainWithoutRoom(t *testing.T) {
 }
 
 func TestOverdraftIsBoundedAndOnlyForReservations(t *testing.T) {
-	const jobs = 600
+	const jobs = 1500
 	r := newQueueRig(t, MachineVersion, "queue", jobs)
 	r.set("state_bytes", float64(r.m.Usage().Bytes))
 	for what, res := range map[string]command.Result{

@@ -70,6 +70,16 @@ assert(refusal(500):find("^insufficient_funds: ") and ledger:balance("ann") == 1
 		},
 	},
 	{
+		feature: "`syncsh timers` to see when locks", advice: "query `is_acquired`",
+		use: func(app *oldApplication) outcome {
+			app.quietly("deploy", "lock")
+			app.quietly("eval", `lock:try_acquire("first", "ann", 3600) lock:try_acquire("listed", "ann", 3600)`)
+			return outcome{text: listTimers(app)}
+		},
+		symptom: "expire_due",
+		follow:  func(app *oldApplication) { app.assert(`select(2, lock:is_acquired("listed")) > 3000`) },
+	},
+	{
 		feature: "`timers --json`", advice: "skip the entries that have `\"deadline\": true`",
 		use:     func(app *oldApplication) outcome { return outcome{text: listTimers(app)} },
 		symptom: `"id":0,`,
