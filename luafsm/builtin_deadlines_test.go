@@ -143,3 +143,20 @@ func TestJobsReturnBeyondTheOverdraft(t *testing.T) {
 		r.expect(way+": qsize", r.mustExec(`return queue:qsize()`), fmt.Sprint(jobs-1, " 1 0"))
 	}
 }
+
+// The calls that take a lock or a job fit in a low budget, so their expiry must too, however many end together.
+func TestManyDeadlinesEndWithFewInstructions(t *testing.T) {
+	r := newRig(t)
+	for _, name := range []string{"lock.lua", "queue.lua"} {
+		r.mustDeploy(name, script(t, name))
+	}
+	r.set("instructions", 2000)
+	r.mustExec(`for i = 1, 40 do
+  queue:put(i) queue:reserve(1)
+  lock:try_acquire("l" .. i, "a", 1) lock:acquire("l" .. i, "b", 100)
+end`)
+	r.runFor(1010)
+	r.expect("the jobs", r.mustExec(`return queue:qsize()`), "40 0 0")
+	r.expect("the last lock's owner", r.mustExec(`return lock.held.l40.owner`), "b")
+	r.expectPart("the timers", r.timerCounts(), " 0 failed")
+}

@@ -13,8 +13,6 @@ local shared_timer = require("lib.shared_timer")
 local deadlines = {}
 
 local slots_per_ms = 1024
-local batch = 20                             -- deadlines per call; one log entry may have 256 such calls
-local pause_every = 20                       -- calls; a pause leaves the rest of the leader's tick to other calls
 
 local clock = shared_timer.clock
 
@@ -86,7 +84,8 @@ function deadlines.remove(self, handle)
   end
 end
 
--- Removes a batch of the deadlines that have passed, and calls expire(self, id) for each.
+-- Removes the first deadline if it has passed, and calls expire(self, id). Each deadline thus gets a call's whole budget,
+-- as with a timer of its own. A batch that exceeded the budget would keep every later deadline from ending.
 ---@param self table
 ---@param expire fun(self: table, id: any)
 function deadlines.expire(self, expire)
@@ -94,16 +93,13 @@ function deadlines.expire(self, expire)
   if not present then
     return
   end
-  for _ = 1, batch do
-    local time, slot = first(self)
-    if not time or time > present then
-      break
-    end
+  local time, slot = first(self)
+  if time and time <= present then
     local id = self.deadlines[slot]
     self.deadlines[slot] = nil
     expire(self, id)
   end
-  timer.reset(self, index() % pause_every == 0 and 1 or 0)
+  timer.reset(self, 0)
   if not self.deadline_timer then
     self.deadlines = nil
   end
