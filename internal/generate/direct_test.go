@@ -1,11 +1,14 @@
 package generate
 
 import (
+	"compress/gzip"
 	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 )
 
@@ -16,12 +19,26 @@ func TestNodeDispatcher(t *testing.T) {
 	const result = "{\"values\":[%q]}\n"
 	hungUp := make(chan struct{})
 	hangUp := sync.OnceFunc(func() { close(hungUp) })
+	var redirects atomic.Int32
 	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		switch line := string(body); {
+		case r.Header.Get("Accept") == "": // as at some firewalls
+			w.WriteHeader(http.StatusForbidden)
 		case r.URL.Path == "/moved":
-			fmt.Fprintf(w, result, "followed "+line)
+			fmt.Fprintf(w, result, fmt.Sprint("followed ", line, redirects.Swap(0)))
+		case strings.Contains(line, "compressed") && strings.Contains(r.Header.Get("Accept-Encoding"), "gzip"):
+			w.Header().Set("Content-Encoding", "gzip")
+			compressed := gzip.NewWriter(w)
+			defer compressed.Close()
+			if line == `["o","compressed refusal"]` {
+				w.WriteHeader(http.StatusForbidden)
+				io.WriteString(compressed, refusal("denied", 403, "false"))
+				return
+			}
+			fmt.Fprintf(compressed, result, strings.Repeat("é", 100_000))
 		case line == `["o","redirected"]`:
+			redirects.Add(1)
 			http.Redirect(w, r, "/moved", http.StatusTemporaryRedirect)
 		case line == `["o","split"]`: // in the middle of a character
 			text := fmt.Sprintf(result, "é")
@@ -64,8 +81,11 @@ await ask("m");
 globalThis[symbol] = { dispatch: (request, handler) => (console.log(request.body), agent.dispatch(request, handler)) };
 console.log(await ask("m"))`, `["o","m"]` + "\n" + direct},
 		{"unusual responses", `
-console.log(await ask("redirected"), await ask("split"), await ask("refused").catch((e) => e.code))`,
-			`followed ["o","redirected"] é denied`},
+console.log(await ask("split"), await ask("refused").catch((e) => e.code))`, "é denied"},
+		{"only the first redirect costs an extra request", `
+console.log(await ask("redirected"), await ask("redirected"))`, `followed ["o","redirected"]2 followed ["o","redirected"]1`},
+		{"a proxy may compress responses", `
+console.log((await ask("compressed")).length, await ask("compressed refusal").catch((e) => e.code))`, "100000 denied"},
 		{"a call that times out hangs up", `
 console.log(await new Cluster(undefined, 1500).query("o", "silent", []).catch((e) => e.code), await ask("hungUp"))`,
 			"timeout hung up"},

@@ -5,7 +5,15 @@ import type { _Response } from "./request.js";
 import type { _Value } from "./values.js";
 
 // What fetch adds to a request, and a proxy may require.
-const _FETCH_HEADERS = { "User-Agent": "node", "Content-Type": "text/plain;charset=UTF-8" };
+const _FETCH_HEADERS = {
+  Accept: "*/*",
+  "Accept-Encoding": "gzip",
+  "Content-Type": "text/plain;charset=UTF-8",
+  "User-Agent": "node",
+};
+
+// The origins that have redirected a request. Their requests go through fetch, or each would be sent once more.
+const _redirecting = new globalThis.Set<string>();
 
 let _checkedFetch: unknown;
 let _isNodesFetch = false;
@@ -40,6 +48,7 @@ function _dispatch(dispatcher: _Value, url: string, init: _Init): Promise<_Respo
   return new Promise((resolve, reject) => {
     signal.throwIfAborted();
     const { origin, pathname, search } = new globalThis.URL(url);
+    if (_redirecting.has(origin)) return resolve(_fetch(url, init));
     const content = new _Body();
     let request: { abort(reason: Error): void } | undefined; // once it has a connection
     const fail = (error: unknown) => {
@@ -61,9 +70,13 @@ function _dispatch(dispatcher: _Value, url: string, init: _Init): Promise<_Respo
           if (signal.aborted) hangUp();
         },
         onResponseStart(_: unknown, status: number, head: _Head) {
-          // A redirected request has had no effect, and fetch knows how to follow it.
-          if (status >= 300 && status < 400) resolve(_fetch(url, init));
-          else if (status >= 200) resolve(_responseOf(status, head, content));
+          if (status >= 300 && status < 400) {
+            // A redirected request has had no effect, and fetch knows how to follow it.
+            _redirecting.add(origin);
+            resolve(_fetch(url, init));
+          } else if (status >= 200) {
+            resolve(_responseOf(status, head, content));
+          }
         },
         onResponseData: (_: unknown, chunk: Uint8Array) => content.put(chunk),
         onResponseEnd: () => content.end({}),
@@ -81,13 +94,38 @@ function _responseOf(status: number, head: _Head, content: _Body): _Response {
     const value = head[name.toLowerCase()] ?? null;
     return Array.isArray(value) ? value.join(", ") : value;
   };
+  const reader = get("Content-Encoding") === "gzip" ? _gunzipped(content) : content;
   return {
     status,
     ok: status < 300,
     headers: { get, has: (name) => get(name) !== null },
-    body: { getReader: () => content },
-    text: () => content.text(),
+    body: { getReader: () => reader },
+    text: () => _textOf(reader),
   };
+}
+
+interface _Reader {
+  read(): Promise<{ done: boolean; value?: Uint8Array | undefined }>;
+}
+
+function _gunzipped(reader: _Reader): _Reader {
+  const compressed = new globalThis.ReadableStream({
+    async pull(controller) {
+      const { done, value } = await reader.read();
+      if (done) controller.close();
+      else controller.enqueue(value);
+    },
+  });
+  return compressed.pipeThrough<Uint8Array>(new globalThis.DecompressionStream("gzip")).getReader();
+}
+
+async function _textOf(reader: _Reader): Promise<string> {
+  const decoder = new TextDecoder();
+  let text = "";
+  for (let next = await reader.read(); !next.done; next = await reader.read()) {
+    text += decoder.decode(next.value, { stream: true });
+  }
+  return text + decoder.decode();
 }
 
 /** The body of a response, and its reader. */
@@ -116,14 +154,5 @@ class _Body {
     const value = this.#chunks.shift();
     if (!value && this.#ending?.error) throw this.#ending.error;
     return { done: !value, value };
-  }
-
-  async text(): Promise<string> {
-    const decoder = new TextDecoder();
-    let text = "";
-    for (let next = await this.read(); !next.done; next = await this.read()) {
-      text += decoder.decode(next.value, { stream: true });
-    }
-    return text + decoder.decode();
   }
 }
