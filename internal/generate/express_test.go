@@ -178,6 +178,29 @@ cluster.close()
 print(descriptors() - before, [thread for thread in threading.enumerate() if thread.name == "syncsh"])`,
 			"['sent', 'sent again', 'waiting'] ['sent', 'waiting']\n0 []"},
 
+		{"an exit handler uses a loop that has stopped during a call", `
+import weakref
+async def main():
+    await borrow()
+    sent = start("held", "sent")
+    await turns(2)
+    return sent
+async def finish():
+    _, connection = await asyncio.open_connection(*os.environ["SYNCSH_CONNECT"].rsplit(":", 1))
+    connection.close()
+    get("/release")
+    result = await sent
+    await borrow()
+    cluster.close()
+    await turns(3)
+    print(result, descriptors() - before)
+syncsh._STALL = 60
+loop = asyncio.new_event_loop()
+before = descriptors()
+sent = loop.run_until_complete(main())
+weakref.finalize._exitfunc()  # as before a handler that was registered early
+loop.run_until_complete(finish())`, "sent 0"},
+
 		{"no call gets the result of a cancelled one", `
 async def main():
     await borrow()

@@ -60,7 +60,7 @@ class _Express:
         self._busy = False  # _send() will run, without a further call
         self._awaits_response = False
         self._descriptor = -1  # that the loop watches
-        self._close_descriptor: typing.Callable[[], object] | None = None
+        self._close_descriptor: typing.Any = None  # a weakref.finalize, whose stub rejects a change of atexit
 
     def accept(self, call: _Call) -> bool:
         """Returns whether it will attend to a call that has been added to the inbox."""
@@ -157,6 +157,7 @@ class _Express:
         try:
             descriptor = os.dup(self._lane.link.fileno())
             self._close_descriptor = weakref.finalize(self, os.close, descriptor)  # the loop may never run again
+            self._close_descriptor.atexit = False  # a later exit handler may run the loop
             self._descriptor = descriptor
             self._loop.add_reader(descriptor, self._receive)
         except (OSError, builtins.NotImplementedError):
@@ -168,8 +169,9 @@ class _Express:
             return
         with contextlib.suppress(builtins.NotImplementedError):
             self._loop.remove_reader(self._descriptor)
-        self._descriptor = -1
-        self._close_descriptor()
+        descriptor, self._descriptor = self._descriptor, -1
+        if self._close_descriptor.detach():  # calling it would do nothing in an exit handler
+            os.close(descriptor)
 
 
 def _move_calls(inbox: collections.deque[_Call], into: list[_Call]) -> None:
