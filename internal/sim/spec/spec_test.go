@@ -85,7 +85,7 @@ var deliberateBugs = []struct{ name, script, correctCode, buggyCode string }{
 	{"a lock's token stays the same", "lock.lua", grants + " = owner, self.last_token", grants + " = owner, 7"},
 	{"the dead stay in line", "lock.lua", "if waiter.gone > now() then", "if true then"},
 	{"two lead", "election.lua", "if office and office.leader ~= candidate then", "if false then"},
-	{"a job is not handed out again", "lib.jobs_moves.lua", "\"last_receipt\")\n    job.due = now() + seconds\n    job.timer = after(seconds, ", "\"last_receipt\")\n    job.due = now() + seconds\n    job.timer = after(seconds * 1000, "},
+	{"a job is not handed out again", "lib.jobs_moves.lua", "\"last_receipt\")\n    job.due = now() + seconds\n    job.timer = deadlines.add(self, self.taken, seconds, ", "\"last_receipt\")\n    job.due = now() + seconds\n    job.timer = deadlines.add(self, self.taken, seconds * 1000, "},
 	{"a job is acknowledged by who had it before", "lib.jobs.lua", "return false\n    end\n    withdraw(self, job, receipt)\n", "return true\n    end\n    withdraw(self, job, receipt)\n"},
 	{"a run is claimed by all", "scheduler.lua", "job.claimed = job.runs\n  if not job.spec", "if not job.spec"},
 }
