@@ -13,25 +13,32 @@ func TestAdmit(t *testing.T) {
 	capped := Limits{Derived: 96 * mib, Default: 96 * mib, Cap: 48 * mib}
 	// In each case, most is the highest usage that is admitted.
 	for _, c := range []struct {
-		what     string
-		limits   Limits
-		excess   Excess
-		lost     int64
-		reserves bool
-		most     int64
-		want     Verdict
+		what   string
+		limits Limits
+		excess Excess
+		lost   int64
+		job    string // what the transaction does with one
+		most   int64
+		want   Verdict
 	}{
-		{"new data", byDefault, Excess{}, 0, false, 96 * mib, Fits},
-		{"new data under a cap", capped, Excess{}, 0, false, 48 * mib, Fits},
-		{"a lost discount", byDefault, Excess{}, 8, false, 96*mib + 8, Excused},
-		{"many lost discounts", byDefault, Excess{}, Max, false, 102*mib + Overdraft, Excused},
-		{"many lost discounts under a low quota", low, Excess{}, Max, false, 50*mib + Overdraft, Excused},
-		{"a reservation", byDefault, Excess{}, 0, true, 96*mib + Overdraft, Overdrawn},
-		{"a reservation under a cap", capped, Excess{}, 0, true, 48*mib + Overdraft, Overdrawn},
-		{"a reservation beyond other excess", low, Excess{Exceeded: 40 * mib, Excused: mib, Waiting: 2 * mib}, 0, true, 43*mib + Overdraft, Overdrawn},
+		{"new data", byDefault, Excess{}, 0, "", 96 * mib, Fits},
+		{"new data under a cap", capped, Excess{}, 0, "", 48 * mib, Fits},
+		{"a lost discount", byDefault, Excess{}, 8, "", 96*mib + 8, Excused},
+		{"many lost discounts", byDefault, Excess{}, Max, "", 102*mib + Overdraft, Excused},
+		{"many lost discounts under a low quota", low, Excess{}, Max, "", 50*mib + Overdraft, Excused},
+		{"a reservation", byDefault, Excess{}, 0, "reserves", 96*mib + Overdraft, Overdrawn},
+		{"a reservation under a cap", capped, Excess{}, 0, "reserves", 48*mib + Overdraft, Overdrawn},
+		{"a reservation beyond other excess", low, Excess{Exceeded: 40 * mib, Excused: mib, Waiting: 2 * mib}, 0, "reserves", 43*mib + Overdraft, Overdrawn},
+		{"the return of a job", byDefault, Excess{}, 0, "returns", 96*mib + 2*Overdraft, Overdrawn},
 	} {
 		for usage, want := range map[int64]Verdict{c.most: c.want, c.most + 1: Refused} {
-			tx := Transaction{c.limits.GrowthLimit(), usage, func() int64 { return c.lost }, func() bool { return c.reserves }}
+			tx := Transaction{
+				Ceiling:  c.limits.GrowthLimit(),
+				Usage:    usage,
+				Lost:     func() int64 { return c.lost },
+				Reserves: func() bool { return c.job == "reserves" },
+				Returns:  func() bool { return c.job == "returns" },
+			}
 			if got := c.limits.Admit(tx, c.excess); got != want {
 				t.Errorf("%s, at a usage of %d: got the verdict %d, want %d", c.what, usage, got, want)
 			}
