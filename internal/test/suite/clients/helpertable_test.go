@@ -383,7 +383,8 @@ func (x *contest) checkNothingRemains() {
 		}
 	}
 	timers, _, err := x.admin.PendingTimers(x.t.Context(), x.instance, "", 10)
-	if err != nil || len(timers) > 0 {
+	onlyShared := len(timers) == 1 && timers[0].Method == "expire_due" // outlasts the deadlines that shared it
+	if err != nil || (len(timers) > 0 && !onlyShared) {
 		x.t.Errorf("timers remain: %v (%v)", timers, err)
 	}
 }

@@ -73,7 +73,7 @@ assert(refusal(500):find("^insufficient_funds: ") and ledger:balance("ann") == 1
 		feature: "`syncsh timers` to see when locks", advice: "query `is_acquired`",
 		use: func(app *oldApplication) outcome {
 			app.quietly("deploy", "lock")
-			app.quietly("eval", `lock:try_acquire("first", "ann", 3600) lock:try_acquire("listed", "ann", 3600)`)
+			app.quietly("eval", `lock:release("listed", "ann") lock:try_acquire("first", "ann", 3600) lock:try_acquire("listed", "ann", 3600)`)
 			return outcome{text: listTimers(app)}
 		},
 		symptom: "expire_due",

@@ -262,14 +262,13 @@ class CatchUp(unittest.TestCase):
 
 
 class Remedies(unittest.TestCase):
-    """What differs, with the script of that section."""
+    """The remedies in the section "What differs", tried on carts.lua."""
 
     ROWS = 100_000
 
     @classmethod
     def setUpClass(cls):
-        page = (CHECKOUT / "docs/PYSYNCOBJ.md").read_text()
-        cls.source = re.search("```lua\n(-- carts.lua\n.*?)```", page, re.DOTALL)[1]
+        cls.source = pathlib.Path(__file__).with_name("carts.lua").read_text()
 
     def deploy(self, source):
         pathlib.Path("carts.lua").write_text(source)
