@@ -165,7 +165,7 @@ func (c *Coordinator) forgetPosition() {
 }
 
 // list returns the files in the destination, and updates the position from them. It leaves out a backup that this node
-// has yet to verify, so that nothing relies on it.
+// has yet to verify, so that nothing relies on it. If a later backup follows, it stays listed, or its log would be deleted.
 func (c *Coordinator) list(ctx context.Context, limit time.Duration) ([]File, error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -177,12 +177,22 @@ func (c *Coordinator) list(ctx context.Context, limit time.Duration) ([]File, er
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	files = slices.DeleteFunc(files, func(f File) bool { return f.Name == before.unverified || f.Name == c.unverified })
+	files = withoutIfNewest(files, c.unverified)
+	files = withoutIfNewest(files, before.unverified)
 	c.listedAt = c.Host.Now()
 	if c.at != nil && c.at == before.at && c.revision == before.revision {
 		c.updatePosition(files)
 	}
 	return files, nil
+}
+
+// withoutIfNewest removes the named backup from a listing, unless its cluster has one with a higher index.
+func withoutIfNewest(files []File, name string) []File {
+	own, _ := parseName(name)
+	if slices.ContainsFunc(scheduled(files, own.Cluster), func(n Name) bool { return n.Index > own.Index }) {
+		return files
+	}
+	return slices.DeleteFunc(files, func(f File) bool { return f.Name == name })
 }
 
 // updatePosition takes a listing. It drops the position if that shows what this node can't explain. c.mu is held.

@@ -74,6 +74,15 @@ func TestLateRequestsOfTwoUploaders(t *testing.T) {
 	}
 }
 
+// A node leads again while it is still verifying its backup, and another node has stored a later one meanwhile.
+func TestSlowVerificationKeepsTheLog(t *testing.T) {
+	effort.Long(t)
+	const seed = 7000274
+	if _, err := play(seed); err != nil {
+		t.Error(report(seed, err))
+	}
+}
+
 // Failures must be reproducible, so two runs with the same seed must produce the same trace of
 // events. The function playTraced runs a seed and records its trace. A run by the function play, which
 // records no trace, must have the same number of events and reach the same log index.
