@@ -63,11 +63,11 @@ func TestFirstDeployWaitsForARestartedMember(t *testing.T) {
 	}
 }
 
-// In the first seed, a second uploader continues from a backup that the leader then fails to read back.
+// In the first and third seed, a second uploader continues from a backup that the leader then fails to read back.
 // In the second, a slow upload stores a piece after it has expired, and the cluster stays idle.
 func TestLateRequestsOfTwoUploaders(t *testing.T) {
 	effort.Long(t)
-	for _, seed := range []uint64{5000221, 5000242} {
+	for _, seed := range []uint64{5000221, 5000242, 7000153} {
 		if _, err := play(seed); err != nil {
 			t.Error(report(seed, err))
 		}
