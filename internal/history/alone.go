@@ -33,7 +33,7 @@ func (p *Past) rehearseAlone(ctx context.Context, t *tally) error {
 	for i, script := range separate {
 		p.pass = Pass{Script: script.Name, Number: i + 1, Scripts: len(separate)}
 		scripts := lint.WithModules(t.all, script)
-		scope := period{from: t.From, to: t.To, rules: t.rulesWith(scripts)}
+		scope := period{Interval: p.Interval(t.From, t.To), rules: t.rulesWith(scripts)}
 		if !t.Migrates {
 			scope.only = t.untried
 		}

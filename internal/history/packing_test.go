@@ -32,7 +32,7 @@ function S:migrate() for _, row in ipairs(self.rows) do row.cents = 0 end end`, 
 	}
 	p := open(t, "n1", fs)
 
-	migration, err := p.rehearse(t.Context(), shop(2), period{to: last})
+	migration, err := p.rehearse(t.Context(), shop(2), period{Interval: p.Interval(0, last)})
 	w.must(err)
 	if weight := migration.machine.Weight(); weight > w.m.Weight()/2 {
 		t.Errorf("a migration's replay weighs %d, and the unpacked state %d", weight, w.m.Weight())
@@ -42,7 +42,7 @@ function S:migrate() for _, row in ipairs(self.rows) do row.cents = 0 end end`, 
 		t.Errorf("got the losses %+v and %d sampled calls, want %+v and 5", got, migration.Sampled, want)
 	}
 
-	inPlace, err := p.rehearse(t.Context(), shop(1), period{to: last})
+	inPlace, err := p.rehearse(t.Context(), shop(1), period{Interval: p.Interval(0, last)})
 	w.must(err)
 	if weight := inPlace.machine.Weight(); weight != w.m.Weight() {
 		t.Errorf("a replay in place weighs %d, and the unpacked state %d", weight, w.m.Weight())

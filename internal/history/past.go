@@ -337,9 +337,13 @@ func cut(e raft.Entry, to raft.Index) raft.Entry {
 
 // At returns the state machine as it was after applying index.
 func (p *Past) At(ctx context.Context, index uint64) (*luafsm.Machine, error) {
-	to := raft.Index(index)
+	return p.replayTo(ctx, raft.Index(index), func(*luafsm.Machine) error { return nil })
+}
+
+// replayTo is like At, and calls visit with the state at which the replay begins, and after each entry.
+func (p *Past) replayTo(ctx context.Context, to raft.Index, visit func(*luafsm.Machine) error) (*luafsm.Machine, error) {
 	if to > p.last {
-		return nil, missing("index %d does not exist yet: the log ends at %d", index, p.last)
+		return nil, missing("index %d does not exist yet: the log ends at %d", to, p.last)
 	}
 	m, err := p.start(to)
 	if err != nil {
@@ -347,7 +351,10 @@ func (p *Past) At(ctx context.Context, index uint64) (*luafsm.Machine, error) {
 	}
 	from := m.Index()
 	p.expect(uint64(to - from))
-	if err := p.play(ctx, m, to, nil); err != nil {
+	if err := visit(m); err != nil {
+		return nil, err
+	}
+	if err := p.play(ctx, m, to, func(raft.Entry) error { return visit(m) }); err != nil {
 		return nil, err
 	}
 	return m, nil

@@ -135,7 +135,13 @@ type Difference struct {
 // scripts. Modules that they require are taken from the state at the end index. Rehearse
 // also deploys the scripts on that state, and fails if the deploy or a migration does.
 func (p *Past) Rehearse(ctx context.Context, scripts []command.Script, from, to uint64) (*Rehearsal, error) {
-	t, err := p.rehearse(ctx, scripts, period{from: from, to: to})
+	return p.Interval(from, to).Rehearse(ctx, scripts)
+}
+
+// Rehearse is like Past.Rehearse, but continues from the replay of an earlier Describe.
+func (v *Interval) Rehearse(ctx context.Context, scripts []command.Script) (*Rehearsal, error) {
+	p := v.past
+	t, err := p.rehearse(ctx, scripts, period{Interval: v})
 	if err == nil {
 		err = p.rehearseAlone(ctx, t)
 	}
@@ -144,15 +150,15 @@ func (p *Past) Rehearse(ctx context.Context, scripts []command.Script, from, to 
 	}
 	p.completeReport(ctx, t)
 	p.beginPass("verify the replay")
-	_, err = p.Check(ctx, to) // the replay has verified only up to the last snapshot before it
+	_, err = p.Check(ctx, v.to) // the replay has verified only up to the last snapshot before it
 	return t.Rehearsal, cmp.Or(err, ctx.Err())
 }
 
 // A period selects the calls of a rehearsal.
 type period struct {
-	from, to uint64     // the log interval (from, to]
-	skipTo   raft.Index // a migration's replay skips the calls up to this index
-	only     indexSet   // if not nil, the other calls are not compared
+	*Interval
+	skipTo raft.Index // a migration's replay skips the calls up to this index
+	only   indexSet   // if not nil, the other calls are not compared
 	// reindexed names objects that had other indexes for a part of the period than the scripts declare.
 	reindexed []string
 	rules     luafsm.Rules // see rulesAfterDeploy; nil until they are known
@@ -169,7 +175,7 @@ func (otherIndexes) Error() string { return "the objects have other indexes" }
 func (p *Past) rehearse(ctx context.Context, scripts []command.Script, calls period) (*tally, error) {
 	to := calls.to
 	p.beginPass("load the final state")
-	end, err := p.At(ctx, to)
+	end, err := calls.takeLast(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -184,7 +190,7 @@ func (p *Past) rehearse(ctx context.Context, scripts []command.Script, calls per
 	if err != nil {
 		return nil, err
 	}
-	r := &Rehearsal{From: min(uint64(p.entryEnd(calls.from)), to), To: to, Version: calls.version}
+	r := &Rehearsal{From: calls.start(), To: to, Version: calls.version}
 	if r.Report, err = tryDeploy(end, scripts, calls.rules); err != nil {
 		return nil, err
 	}
@@ -217,7 +223,7 @@ func (p *Past) rehearse(ctx context.Context, scripts []command.Script, calls per
 		return nil, err
 	}
 	p.beginPass("load the first state")
-	m, err := p.At(ctx, r.From)
+	m, err := calls.takeFirst(ctx)
 	if err != nil {
 		return nil, err
 	}
