@@ -131,7 +131,7 @@ func (p *Past) examine(ctx context.Context, t, alone *tally, s *suspect, edited 
 		if err != nil || now == nil {
 			return false, false, err
 		}
-		kind, text := differ(now.Result, call.was.Result)
+		kind, text := differ(now.Result, call.was)
 		return kind == s.Kind && errorPattern(text) == s.group.pattern, kind == "" || (s.Kind == FailsNow && kind != FailsNow), nil
 	}
 	if alone.Migrates {

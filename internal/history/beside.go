@@ -6,6 +6,7 @@ import (
 	"context"
 	"math"
 	"slices"
+	"sort"
 
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
@@ -86,13 +87,13 @@ func (p *Past) beside(ctx context.Context, t *tally, scripts []command.Script, f
 	if err != nil {
 		return replay{}, err
 	}
-	real := map[uint64]luafsm.Outcome{} // original outcomes in the current entry, by index
+	var real outcomes // the original ones in the current entry
 	m.Observe(func(index uint64, cmd []byte, _ *luafsm.Outcome, was luafsm.Outcome) {
 		was.Result = bytes.Clone(was.Result)
 		if second.machine == nil || postponed(was) {
 			compare(index, cmd, nil, was)
 		}
-		real[index] = was
+		real = append(real, outcomeAt{index, was})
 	})
 	migrating, _ := m.Migrations()
 	stepped := migrating > 0 // after a stepwise migration, ticks are not comparable: they fire different timers
@@ -101,10 +102,11 @@ func (p *Past) beside(ctx context.Context, t *tally, scripts []command.Script, f
 		c, _ := command.Decode(cmd)
 		second.ranChunks = second.ranChunks || c.Kind == command.Exec
 		followsLoad := loadedAt > 0 && index > loadedAt
+		was, _ := real.at(index)
 		if !followsLoad && (!stepped || c.Kind != command.Tick) {
-			compare(index, cmd, &now, real[index])
-		} else if !postponed(real[index]) {
-			compare(index, cmd, nil, real[index])
+			compare(index, cmd, &now, was)
+		} else if !postponed(was) {
+			compare(index, cmd, nil, was)
 		}
 	}
 	// The log has ticks only for the original timers. Any others fire as soon as they are due before
@@ -128,7 +130,7 @@ func (p *Past) beside(ctx context.Context, t *tally, scripts []command.Script, f
 	rules := rulesOf(t.rules, scripts) // the other scripts keep those of their time
 	check, results := p.checked(m), luafsm.Results{Each: nothing}
 	err = p.play(ctx, m, raft.Index(t.To), func(e raft.Entry) (err error) {
-		defer clear(real)
+		defer func() { real = real[:0] }()
 		before := migrating
 		migrating, _ = m.Migrations()
 		stepped = stepped || migrating > 0
@@ -177,12 +179,29 @@ func (p *Past) beside(ctx context.Context, t *tally, scripts []command.Script, f
 	return second, err
 }
 
-// skipEntry counts the calls of an entry as untried, given their original outcomes by index.
-func (t *tally) skipEntry(e raft.Entry, real map[uint64]luafsm.Outcome) {
+// outcomes are those of some commands, in log order.
+type outcomes []outcomeAt
+
+type outcomeAt struct {
+	index uint64
+	luafsm.Outcome
+}
+
+// at returns the outcome of the command at an index, if there is one.
+func (o outcomes) at(index uint64) (luafsm.Outcome, bool) {
+	i := sort.Search(len(o), func(i int) bool { return o[i].index >= index })
+	if i == len(o) || o[i].index != index {
+		return luafsm.Outcome{}, false
+	}
+	return o[i].Outcome, true
+}
+
+// skipEntry counts the calls of an entry as untried, given their original outcomes.
+func (t *tally) skipEntry(e raft.Entry, real outcomes) {
 	batch, _ := command.ReadBatch(e.Data, e.Span)
 	for i, cmd := range batch.Commands() {
 		index := uint64(e.First()) + uint64(i)
-		if was, ok := real[index]; ok && !postponed(was) { // postponed calls are counted already
+		if was, ok := real.at(index); ok && !postponed(was) { // postponed calls are counted already
 			t.compare(index, cmd, nil, was)
 		}
 	}
@@ -243,14 +262,14 @@ func (s *migrated) affectsAny(m *luafsm.Machine, objects []string) bool {
 // redeployed returns a copy of e in which each deployed script is replaced by the new
 // script of the same name, if any. It omits calls that were rejected during a migration,
 // because their retries appear later in the log.
-func redeployed(e raft.Entry, scripts []command.Script, real map[uint64]luafsm.Outcome) raft.Entry {
+func redeployed(e raft.Entry, scripts []command.Script, real outcomes) raft.Entry {
 	batch, err := command.ReadBatch(e.Data, e.Span)
 	if e.Kind != raft.EntryBatch || err != nil {
 		return e
 	}
 	commands := make([][]byte, batch.Count)
 	for i, cmd := range batch.Commands() {
-		if was, ok := real[uint64(e.First())+uint64(i)]; ok && postponed(was) {
+		if was, ok := real.at(uint64(e.First()) + uint64(i)); ok && postponed(was) {
 			continue
 		}
 		if c, err := command.Decode(cmd); err == nil && c.Kind.Deploys() {

@@ -64,12 +64,7 @@ type position struct {
 var hashSeed = maphash.MakeSeed()
 
 func newSheet(objects []string, prototypeOf func(object string) string, scripts []command.Script) *sheet {
-	s := &sheet{words: map[lua.LValue]bool{}, instances: []string{""}, roots: map[string]position{}}
-	for _, script := range scripts {
-		for word := range luacode.Words(script.Source) {
-			s.words[lua.LString(word)] = word[0] > '9' // a number is no name
-		}
-	}
+	s := &sheet{words: wordsOf(scripts), instances: []string{""}, roots: map[string]position{}}
 	tops := map[string]*column{}
 	for _, name := range objects {
 		prototype := cmp.Or(prototypeOf(name), name)
@@ -85,6 +80,17 @@ func newSheet(objects []string, prototypeOf func(object string) string, scripts 
 		s.roots[name] = root
 	}
 	return s
+}
+
+// wordsOf returns the keys that are taken for the names of fields.
+func wordsOf(scripts []command.Script) map[lua.LValue]bool {
+	words := map[lua.LValue]bool{}
+	for _, script := range scripts {
+		for word := range luacode.Words(script.Source) {
+			words[lua.LString(word)] = word[0] > '9' // a number is no name
+		}
+	}
+	return words
 }
 
 // walk adds the values of the given objects, and the keys of their rows, to a stage of the columns. It returns

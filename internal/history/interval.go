@@ -41,21 +41,16 @@ func (v *Interval) Describe(ctx context.Context) (command.Description, error) {
 // start returns the index after which the calls are compared. That is never within an entry.
 func (v *Interval) start() uint64 { return min(uint64(v.past.entryEnd(v.from)), v.to) }
 
-// keptShare limits the weight of Interval.first to a part of its room, since the final migration runs beside it.
-const keptShare = 8
-
-// load sets v.last. It also sets v.first if the replay passes that state, and memory is plentiful.
+// load sets v.last. It also sets v.first if the replay passes that state, and the state is light.
 func (v *Interval) load(ctx context.Context) (err error) {
 	if v.last != nil {
 		return nil
 	}
 	p, start, to := v.past, raft.Index(v.start()), raft.Index(v.to)
 	v.last, err = p.replayTo(ctx, to, func(m *luafsm.Machine) (err error) {
-		if m.Index() != start {
-			return nil
-		}
-		options := p.options()
-		if v.firstRoom = options.Room; m.Weight() <= options.Room/keptShare {
+		if m.Index() == start && p.isLight(m) {
+			options := p.options()
+			v.firstRoom = options.Room
 			v.first, err = m.Clone(options, space.Check)
 		}
 		return err

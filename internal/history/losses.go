@@ -98,6 +98,15 @@ func (s *migrated) judge(g *Migration, r replay, reference *luafsm.Version) (err
 	return nil
 }
 
+// valuesAfter returns the result of countValues for each object that the migration changes.
+func (s *migrated) valuesAfter() map[string]int {
+	values := map[string]int{}
+	for _, name := range affectedObjects(s.before, s.after) {
+		values[name] = countValues(s.after.Cell(name))
+	}
+	return values
+}
+
 // countValues returns the number of strings, numbers and booleans in an entry, without keys.
 func countValues(cell luafsm.Cell) (n int) {
 	if cell.Value != lua.LNil {

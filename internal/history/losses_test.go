@@ -118,3 +118,22 @@ func TestMigrationsThatLoseNothing(t *testing.T) {
 		}
 	}
 }
+
+// A migration that only adds or moves values needs no sheet. Any other gets one.
+func TestMovesNeedNoSheet(t *testing.T) {
+	for name, c := range map[string]struct {
+		body       string
+		needsSheet bool
+	}{
+		"defaults":              {addDefaults, false},
+		"a renamed field":       {`each(self.people, function(p) p.title, p.name = p.name, nil end)`, false},
+		"swapped fields":        {`each(self.people, function(p) p.login, p.name = p.name, p.login end)`, false},
+		"one value not moved":   {`each(self.people, function(p, k) p.title, p.name = k ~= "u" .. 7 and p.name or nil, nil end)`, true},
+		"a value under new key": {`self.prices[1], self.prices[1001] = self.prices[1001], nil`, true},
+		"a removed table":       {`self.likes = nil`, true},
+	} {
+		if g := rehearseMigration(t, c.body); (g.values != nil) != c.needsSheet {
+			t.Errorf("%s: got a sheet: %v, want %v", name, g.values != nil, c.needsSheet)
+		}
+	}
+}

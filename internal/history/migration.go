@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 
+	lua "github.com/yuin/gopher-lua"
+
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/luafsm"
 )
@@ -52,7 +54,7 @@ type Migration struct {
 	// is then unknown, so Forgotten may list a field that it set and that a method removed.
 	Resumed bool
 
-	values map[string]int // Loss.After for each object that the migration changes
+	values map[string]int // Loss.After for each object that the migration changes; nil until they are counted
 }
 
 // Conclusive reports whether the comparison with the replay covers all that the migration does.
@@ -186,7 +188,12 @@ func (s *migrated) compare(r replay) (*Migration, error) {
 	if len(s.objects) == 0 { // a new object's own fields are no change
 		shown = existing
 	}
-	g := &Migration{Changes: luafsm.Summarize(before, after, shown), CreatesOnly: len(s.objects) == 0, Compared: replayed != nil, Stepwise: s.stepwise, Resumed: s.resumed}
+	moved := newMoves(wordsOf(s.scripts), rememberedValues())
+	changes := luafsm.SummarizeFunc(before, after, shown, func(path []lua.LValue, old, now lua.LValue) bool {
+		moved.add(path, old, now)
+		return true
+	})
+	g := &Migration{Changes: changes, CreatesOnly: len(s.objects) == 0, Compared: replayed != nil, Stepwise: s.stepwise, Resumed: s.resumed}
 	if s.cancelled > 0 {
 		g.Changes = append(g.Changes, fmt.Sprintf("  timers cancelled: %d", s.cancelled))
 	}
@@ -222,6 +229,9 @@ func (s *migrated) compare(r replay) (*Migration, error) {
 		if r.hadData[name] {
 			g.Shared = append(g.Shared, name)
 		}
+	}
+	if moved.onlyAdds() || (len(g.Differences) == 0 && moved.keepsAll()) {
+		return g, nil
 	}
 	return g, s.judge(g, r, reference)
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/syncsh/syncsh/persist"
 )
 
-// A migration is rehearsed on packed states, so that their copies share the rows. Other calls are quicker on an
-// unpacked one.
+// Unless memory is plentiful, a migration is rehearsed on packed states, so that their copies share the rows. Other
+// calls are quicker on an unpacked one.
 func TestOnlyMigrationsAreReplayedPacked(t *testing.T) {
 	const rows = 5000
 	shop := func(version int) []command.Script {
@@ -31,6 +31,7 @@ function S:migrate() for _, row in ipairs(self.rows) do row.cents = 0 end end`, 
 		last = w.commit(call("shop", "fill", rows/5))
 	}
 	p := open(t, "n1", fs)
+	p.frugal = true
 
 	migration, err := p.rehearse(t.Context(), shop(2), period{Interval: p.Interval(0, last)})
 	w.must(err)

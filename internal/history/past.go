@@ -43,6 +43,7 @@ type Past struct {
 	whole     bool       // the log starts at index 1
 	memo      *luafsm.Memo
 	packs     bool              // new machines get luafsm.Options.Packed
+	frugal    bool              // no state is light; set by tests
 	at        raft.SnapshotMeta // the index at which the latest replay began, and the term and configuration at its end
 	progress
 
@@ -152,6 +153,14 @@ func (p *Past) options() luafsm.Options {
 	o.Memo = p.memo
 	o.Packed = p.packs
 	return o
+}
+
+// lightShare is the part of its room that a light state takes at most. A rehearsal holds about five such states.
+const lightShare = 16
+
+// isLight reports whether memory is so plentiful that a rehearsal may spend more copies of m to save time.
+func (p *Past) isLight(m *luafsm.Machine) bool {
+	return !p.frugal && m.Weight() <= space.Options().Room/lightShare
 }
 
 // interruption returns the reason why a replay must end early, if any.

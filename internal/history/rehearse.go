@@ -198,9 +198,8 @@ func (p *Past) rehearse(ctx context.Context, scripts []command.Script, calls per
 		return nil, err
 	}
 	r.Migrates = !end.Fits()
-	if r.Migrates {
-		// This rehearsal holds several states, and copies one for each sampled call. Packed, they share their rows,
-		// and cost the garbage collector little.
+	if r.Migrates && !p.isLight(end) {
+		// This rehearsal holds several states. Packed, they share their rows, but each write unpacks a row first.
 		defer func(was bool) { p.packs = was }(p.packs)
 		p.packs = true
 		end.KeepPacked()
@@ -265,6 +264,9 @@ func (p *Past) compareCalls(ctx context.Context, t *tally, end *luafsm.Machine, 
 		p.beginPass("compare states")
 		if t.Migration, err = final.compare(replayed); err != nil {
 			return nil, err
+		}
+		if t.Migration.values == nil && t.Untried > 0 { // adoptLosses needs them
+			t.Migration.values = final.valuesAfter()
 		}
 	}
 	if replayed.machine != nil {

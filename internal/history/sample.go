@@ -12,11 +12,11 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-// Each sampled call requires a copy of the state, so a large state gets fewer of them, but
+// Each sampled call requires a migration of the state, so a large state gets fewer of them, but
 // at least one per method.
 const (
 	sampledCallsMax = 20        // per method
-	sampledBytesMax = 256 << 20 // all copies together
+	sampledBytesMax = 256 << 20 // all of those states together
 )
 
 // A sample holds the latest calls of each method that succeeded with both the old and the new
@@ -30,7 +30,8 @@ type sample map[string][]sampled
 type sampled struct {
 	method *Method
 	index  raft.Index
-	was    luafsm.Outcome // the original one
+	was    []byte            // the original result
+	timer  *command.TimerSet // the one that the original fired, or nil
 }
 
 // add samples a call of method m. It reports whether the call qualifies.
@@ -39,15 +40,29 @@ func (s sample) add(m *Method, c command.Command, index uint64, now, was luafsm.
 		return false
 	}
 	name := m.definition + ":" + c.Method
-	was.Result = bytes.Clone(was.Result)
-	s[name] = keepLatest(s[name], sampled{m, raft.Index(index), was})
+	call := sampled{method: m, index: raft.Index(index), was: bytes.Clone(was.Result)}
+	if was.Timer.Method != "" {
+		call.timer = new(was.Timer)
+	}
+	s[name] = keepLatest(s[name], call)
 	return true
+}
+
+// outcome returns what a report needs of the original outcome.
+func (s sampled) outcome() luafsm.Outcome {
+	was := luafsm.Outcome{Result: s.was}
+	if s.timer != nil {
+		was.Timer = *s.timer
+	}
+	return was
 }
 
 // keepLatest appends a call, and drops the oldest if there are too many.
 func keepLatest(calls []sampled, call sampled) []sampled {
-	calls = append(calls, call)
-	return calls[max(len(calls)-sampledCallsMax, 0):]
+	if len(calls) == sampledCallsMax {
+		calls = slices.Delete(calls, 0, 1)
+	}
+	return append(calls, call)
 }
 
 // choose returns the calls to run on a state of the given size, in log order.
@@ -72,8 +87,8 @@ func (p *Past) runSample(ctx context.Context, t *tally, scripts []command.Script
 		}
 		t.Sampled++
 		t.Unsampled--
-		if kind, text := differ(now.Result, call.was.Result); kind == FailsNow {
-			call.method.record(kind, text, uint64(call.index), now.clock, commandOf(call.entry, call.index), now.Outcome, call.was)
+		if kind, text := differ(now.Result, call.was); kind == FailsNow {
+			call.method.record(kind, text, uint64(call.index), now.clock, commandOf(call.entry, call.index), now.Outcome, call.outcome())
 		}
 		return nil
 	})
@@ -136,20 +151,51 @@ type firstCall struct {
 	clock int64
 }
 
-// runFirst runs a call on a copy of its original state, directly after the given deploys. All but the last
+// runFirst runs a call on its original state, directly after the given deploys. All but the last
 // are of deployed scripts. It returns nil if the last one fails at that point.
-func (p *Past) runFirst(ctx context.Context, t *tally, call original, deploys ...[]command.Script) (ran *firstCall, err error) {
-	e := call.entry
+func (p *Past) runFirst(ctx context.Context, t *tally, call original, deploys ...[]command.Script) (*firstCall, error) {
+	if len(deploys) == 1 && p.isLight(call.before) {
+		scripts, err := t.withRetired(ctx, call.before, deploys[0])
+		if err != nil {
+			return nil, err
+		}
+		if ran, finished := call.runTentatively(scripts, t.rules); finished {
+			return ran, interruption(ctx)
+		}
+	}
+	return p.runOnCopy(ctx, t, call, deploys)
+}
+
+// runTentatively is like runFirst, and rolls back its writes, which is quicker than a copy of the state. It gives up
+// if the entry or the deploy does more than can be rolled back.
+func (call original) runTentatively(scripts []command.Script, rules luafsm.Rules) (ran *firstCall, finished bool) {
+	m := call.before
+	if !m.Reversible() || !hasOnlyCalls(call.entry) {
+		return nil, false
+	}
+	m.Tentatively(func() {
+		call.applyEarlier(m)
+		if !m.Reversible() {
+			return
+		}
+		rejected := deployNow(m, scripts, rules)
+		finished = m.Reversible()
+		if finished && rejected == nil {
+			ran = call.run(m)
+		}
+	})
+	return ran, finished
+}
+
+// runOnCopy is like runFirst, for any state and deploys.
+func (p *Past) runOnCopy(ctx context.Context, t *tally, call original, deploys [][]command.Script) (*firstCall, error) {
 	options := p.options()
 	options.Packed = false // the copy is gone before it would pay to pack what the migration writes
 	second, err := call.before.Clone(options, space.Check)
 	if err != nil {
 		return nil, err
 	}
-	results := luafsm.Results{Each: nothing}
-	if call.index > e.First() {
-		second.Apply(cut(e, call.index-1), &results)
-	}
+	call.applyEarlier(second)
 	if running, _ := second.Migrations(); running > 0 {
 		return nil, ctx.Err()
 	}
@@ -170,14 +216,26 @@ func (p *Past) runFirst(ctx context.Context, t *tally, call original, deploys ..
 	if rejected != nil {
 		return nil, nil
 	}
-	second.Observe(func(_ uint64, _ []byte, _ *luafsm.Outcome, now luafsm.Outcome) {
+	return call.run(second), ctx.Err()
+}
+
+// applyEarlier applies the commands that precede the call in its entry.
+func (call original) applyEarlier(m *luafsm.Machine) {
+	if call.index > call.entry.First() {
+		m.Apply(cut(call.entry, call.index-1), &luafsm.Results{Each: nothing})
+	}
+}
+
+// run applies the call alone. It returns nil if a migration postpones the call.
+func (call original) run(m *luafsm.Machine) (ran *firstCall) {
+	m.Observe(func(_ uint64, _ []byte, _ *luafsm.Outcome, now luafsm.Outcome) {
 		if !postponed(now) {
 			now.Result = bytes.Clone(now.Result)
-			ran = &firstCall{now, second.Clock()}
+			ran = &firstCall{now, m.Clock()}
 		}
 	})
-	second.Apply(only(e, call.index), &results)
-	return ran, ctx.Err()
+	m.Apply(only(call.entry, call.index), &luafsm.Results{Each: nothing})
+	return ran
 }
 
 // only returns a copy of batch e with just the command at the given index.

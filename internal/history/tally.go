@@ -207,7 +207,7 @@ func (m *Method) record(kind Kind, text string, index uint64, clock int64, cmd [
 	}
 	d.Calls++
 	d.Error = maskVarying(d.Error, text)
-	d.latest = keepLatest(d.latest, sampled{m, raft.Index(index), luafsm.Outcome{Result: bytes.Clone(was.Result)}})
+	d.latest = keepLatest(d.latest, sampled{method: m, index: raft.Index(index), was: bytes.Clone(was.Result)})
 }
 
 // A group identifies a Difference among those of a method.
