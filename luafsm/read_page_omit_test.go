@@ -180,10 +180,12 @@ func TestPageRefusesBadFieldsAndKeys(t *testing.T) {
 func TestPagesPassOverOnlyTheDescribedRecords(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("varied.lua", variedRowsScript+`
-function V.replicated:fill(from) for i = from, from + 2999 do self.rows["z" .. i] = {a = -1} end end`)
+function V.replicated:fill(from) for i = from, from + 2999 do self.rows["z" .. i] = {a = -1} end end
+function V.replicated:bounds() self.rows.least, self.rows.most = {a = 300}, {a = 700} end`)
 	for from := 1; from < 1200; from += 200 {
 		r.call("varied", "add", from, from+199)
 	}
+	r.call("varied", "bounds")
 	const filled = 9000
 	for from := 0; from < filled; from += 3000 {
 		r.call("varied", "fill", from)
