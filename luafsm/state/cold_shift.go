@@ -13,9 +13,15 @@ const (
 
 // coldShiftCost is Rehash for a list that may be cold. It reads no more than most pays for.
 func (t *Table) coldShiftCost(pos int, most uint64) (cost uint64) {
-	c, view := t.at(nil), t.Store().currentView()
+	s := t.Store()
+	c, view := t.at(nil), s.currentView()
+	var paced uint64 // the cost at the last call of Pace
 	for i := max(pos, 1); i <= c.len() && cost <= most; i++ {
 		cost += coldShiftFactor * uint64(rehashBytes+coldBytes(c.index(i), view, coldEntryMax))
+		if cost-paced >= coldShiftFactor*pacedCopyBytes && s.Pace != nil { // each read leaves a copy as garbage
+			paced = cost
+			s.Pace()
+		}
 	}
 	return cost
 }
