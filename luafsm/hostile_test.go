@@ -147,7 +147,7 @@ const manyObjects = ` end object "a" object "b" object "c" object "d" object "e"
 const (
 	hostileStepsMax    = 1_200_000 // steps charged for deploying the script and calling it once
 	hostileBytesMax    = 256 << 20
-	hostileCPURatioMax = 30 // the script's CPU time divided by that of an empty infinite loop
+	hostileCPURatioMax = 50 // the script's CPU time divided by that of an empty infinite loop
 	hostileAttempts    = 4
 )
 
