@@ -38,13 +38,13 @@ func collect(files, deployed []string) (*collection, error) {
 		}
 		out = append(out, read)
 	}
-	dirs := nameModules(out, files, deployed)
+	c := &collection{scripts: out, modules: testModules(out)}
+	dirs := c.nameModules(files, deployed)
 	for i, read := range out {
 		if slices.ContainsFunc(out[:i], func(s command.Script) bool { return s.Name == read.Name }) {
 			return nil, &ArgumentError{fmt.Sprintf("two scripts are named %s", read.Name)}
 		}
 	}
-	c := &collection{scripts: out}
 	for i, dir := range dirs {
 		if filepath.Base(files[i]) == packageFile && !strings.HasSuffix("."+out[i].Name, "."+packageFile) {
 			c.packages = append(c.packages, out[i].Name)

@@ -18,7 +18,7 @@ import (
 func (p Project) SharedModules(ctx context.Context, c Describer) ([]diag.Diagnostic, error) {
 	modules := slices.DeleteFunc(slices.Clone(p.Scripts), func(s command.Script) bool {
 		_, builtIn := scripts.Module(strings.TrimSuffix(s.Name, ".lua"))
-		return builtIn || !lint.IsModule(s)
+		return builtIn || !p.modules.isModule(s)
 	})
 	if len(modules) == 0 {
 		return nil, nil
