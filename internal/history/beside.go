@@ -87,13 +87,13 @@ func (p *Past) beside(ctx context.Context, t *tally, scripts []command.Script, f
 	if err != nil {
 		return replay{}, err
 	}
-	var real outcomes // the original ones in the current entry
+	var actual outcomes // the original ones in the current entry
 	m.Observe(func(index uint64, cmd []byte, _ *luafsm.Outcome, was luafsm.Outcome) {
 		was.Result = bytes.Clone(was.Result)
 		if second.machine == nil || postponed(was) {
 			compare(index, cmd, nil, was)
 		}
-		real = append(real, outcomeAt{index, was})
+		actual = append(actual, outcomeAt{index, was})
 	})
 	migrating, _ := m.Migrations()
 	stepped := migrating > 0 // after a stepwise migration, ticks are not comparable: they fire different timers
@@ -102,7 +102,7 @@ func (p *Past) beside(ctx context.Context, t *tally, scripts []command.Script, f
 		c, _ := command.Decode(cmd)
 		second.ranChunks = second.ranChunks || c.Kind == command.Exec
 		followsLoad := loadedAt > 0 && index > loadedAt
-		was, _ := real.at(index)
+		was, _ := actual.at(index)
 		if !followsLoad && (!stepped || c.Kind != command.Tick) {
 			compare(index, cmd, &now, was)
 		} else if !postponed(was) {
@@ -130,7 +130,7 @@ func (p *Past) beside(ctx context.Context, t *tally, scripts []command.Script, f
 	rules := rulesOf(t.rules, scripts) // the other scripts keep those of their time
 	check, results := p.checked(m), luafsm.Results{Each: nothing}
 	err = p.play(ctx, m, raft.Index(t.To), func(e raft.Entry) (err error) {
-		defer func() { real = real[:0] }()
+		defer func() { actual = actual[:0] }()
 		before := migrating
 		migrating, _ = m.Migrations()
 		stepped = stepped || migrating > 0
@@ -141,7 +141,7 @@ func (p *Past) beside(ctx context.Context, t *tally, scripts []command.Script, f
 			loadedAt = findCommand(e, loadsAffected)
 		}
 		if second.machine != nil && undone {
-			t.skipEntry(e, real)
+			t.skipEntry(e, actual)
 		} else if second.machine != nil {
 			replacements := scripts
 			if codeChanged {
@@ -151,7 +151,7 @@ func (p *Past) beside(ctx context.Context, t *tally, scripts []command.Script, f
 			}
 			err = catchUp()
 			second.machine.Observe(compareSecond)
-			second.machine.UnderRules(rules, func() { second.machine.Apply(redeployed(e, replacements, real), &results) })
+			second.machine.UnderRules(rules, func() { second.machine.Apply(redeployed(e, replacements, actual), &results) })
 			err = cmp.Or(err, second.machine.Err())
 		}
 		if t.earlier.current {
@@ -197,11 +197,11 @@ func (o outcomes) at(index uint64) (luafsm.Outcome, bool) {
 }
 
 // skipEntry counts the calls of an entry as untried, given their original outcomes.
-func (t *tally) skipEntry(e raft.Entry, real outcomes) {
+func (t *tally) skipEntry(e raft.Entry, actual outcomes) {
 	batch, _ := command.ReadBatch(e.Data, e.Span)
 	for i, cmd := range batch.Commands() {
 		index := uint64(e.First()) + uint64(i)
-		if was, ok := real.at(index); ok && !postponed(was) { // postponed calls are counted already
+		if was, ok := actual.at(index); ok && !postponed(was) { // postponed calls are counted already
 			t.compare(index, cmd, nil, was)
 		}
 	}
@@ -262,14 +262,14 @@ func (s *migrated) affectsAny(m *luafsm.Machine, objects []string) bool {
 // redeployed returns a copy of e in which each deployed script is replaced by the new
 // script of the same name, if any. It omits calls that were rejected during a migration,
 // because their retries appear later in the log.
-func redeployed(e raft.Entry, scripts []command.Script, real outcomes) raft.Entry {
+func redeployed(e raft.Entry, scripts []command.Script, actual outcomes) raft.Entry {
 	batch, err := command.ReadBatch(e.Data, e.Span)
 	if e.Kind != raft.EntryBatch || err != nil {
 		return e
 	}
 	commands := make([][]byte, batch.Count)
 	for i, cmd := range batch.Commands() {
-		if was, ok := real.at(uint64(e.First()) + uint64(i)); ok && postponed(was) {
+		if was, ok := actual.at(uint64(e.First()) + uint64(i)); ok && postponed(was) {
 			continue
 		}
 		if c, err := command.Decode(cmd); err == nil && c.Kind.Deploys() {

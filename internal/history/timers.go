@@ -85,7 +85,7 @@ func (p *Past) firePending(ctx context.Context, m *luafsm.Machine, d *command.De
 }
 
 // fireReplayed also fires the timers that a replay on a separate state leaves pending. Unlike the
-// real ones, they were set by the new scripts. Methods whose real timers fail are already accounted for.
+// actual ones, they were set by the new scripts. Methods whose actual timers fail are already accounted for.
 func (r *PendingTimers) fireReplayed(ctx context.Context, m *luafsm.Machine, d *command.Description) error {
 	var replayed PendingTimers
 	groups, _, err := replayed.fire(ctx, newFiring(m), d)

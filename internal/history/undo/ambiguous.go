@@ -46,8 +46,8 @@ func (r *Replay) followAmbiguous(s *step, rerun func() *luafsm.Effect, t trial) 
 	if repeats && t.retries {
 		return r.followRetry(s, rerun, repeated, t)
 	}
-	sameResult := bytes.Equal(result, s.real.Result)
-	a := answer{index: s.real.Index, original: repeated.index, method: r.methodOf(s), traits: traitsOf(&s.Command)}
+	sameResult := bytes.Equal(result, s.actual.Result)
+	a := answer{index: s.actual.Index, original: repeated.index, method: r.methodOf(s), traits: traitsOf(&s.Command)}
 	a.byDefault = repeated.imported && sameResult && t.hasEffect
 	switch {
 	case !command.Succeeded(result):
@@ -56,7 +56,7 @@ func (r *Replay) followAmbiguous(s *step, rerun func() *luafsm.Effect, t trial) 
 	case slices.Contains(r.mistake.name.Rerun, a.method):
 		s.meant = true
 		err := r.runAndJudge(s, rerun)
-		if !changedNothing(s.ideal) {
+		if !changedNothing(s.repaired) {
 			a.rerun = true
 			r.answers = append(r.answers, a)
 			r.Reruns++
@@ -69,8 +69,8 @@ func (r *Replay) followAmbiguous(s *step, rerun func() *luafsm.Effect, t trial) 
 		}
 		return r.runAndJudge(s, rerun)
 	default:
-		s.ideal = r.ideal.WithoutQuota(rerun)
-		if !changedNothing(s.ideal) {
+		s.repaired = r.repaired.WithoutQuota(rerun)
+		if !changedNothing(s.repaired) {
 			kind := EmptyPop
 			if repeats {
 				kind = Ambiguous
@@ -81,7 +81,7 @@ func (r *Replay) followAmbiguous(s *step, rerun func() *luafsm.Effect, t trial) 
 		}
 	}
 	if repeats {
-		r.Duplicates = append(r.Duplicates, s.real.Index)
+		r.Duplicates = append(r.Duplicates, s.actual.Index)
 	} else if !sameResult {
 		r.find(Declined, s, result, nil)
 	}
@@ -173,7 +173,7 @@ func (r *Replay) skipSuffices(method string, revived []answer) bool {
 
 // noteMethods crosses off the methods of --rerun and --skip that the deployed scripts define.
 func (r *Replay) noteMethods() {
-	outline := r.real.Outline()
+	outline := r.actual.Outline()
 	r.unknownMethods = slices.DeleteFunc(r.unknownMethods, func(text string) bool {
 		prototype, name, _ := strings.Cut(text, ":")
 		methods, _ := outline.Methods(prototype)
@@ -189,7 +189,7 @@ func (r *Replay) checkMethods() error {
 	}
 	text := r.unknownMethods[0]
 	object, _, _ := strings.Cut(text, ":")
-	if prototype := r.real.Outline().Prototype(object); prototype != "" && prototype != object {
+	if prototype := r.actual.Outline().Prototype(object); prototype != "" && prototype != object {
 		return fmt.Errorf("unknown method %q: --rerun and --skip take PROTOTYPE:METHOD, and %s is an instance of %s", text, object, prototype)
 	}
 	return fmt.Errorf("unknown method %q: --rerun and --skip take a replicated method, as PROTOTYPE:METHOD", text)

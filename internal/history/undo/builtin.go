@@ -9,7 +9,7 @@ import (
 // builtIn returns what is known about an object, which is the zero value unless it is built in. It is quick
 // enough to call for every write.
 func (r *Replay) builtIn(object string) builtin.Object {
-	outline := r.real.Outline()
+	outline := r.actual.Outline()
 	prototype := outline.Prototype(object)
 	row, known := r.builtIns[prototype]
 	if !known {
@@ -37,7 +37,7 @@ func (r *Replay) Reversal(object string) string {
 
 // HasMethod reports whether an object's present script has a method.
 func (r *Replay) HasMethod(object, method string) bool {
-	methods, _ := r.real.Outline().Methods(object)
+	methods, _ := r.actual.Outline().Methods(object)
 	_, has := methods[method]
 	return has
 }

@@ -17,7 +17,7 @@ import (
 
 // replayOf returns a replay that can only answer questions about a machine's objects.
 func replayOf(m *luafsm.Machine) *Replay {
-	return &Replay{mistake: new(Mistake), real: luafsm.NewTracer(m), builtIns: map[string]builtin.Object{}}
+	return &Replay{mistake: new(Mistake), actual: luafsm.NewTracer(m), builtIns: map[string]builtin.Object{}}
 }
 
 func replayWithScripts(t *testing.T, deployed ...command.Script) *Replay {

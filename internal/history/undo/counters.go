@@ -29,8 +29,8 @@ func (r *Replay) DamagesBesides(object string) bool {
 	return len(r.diverged) > 1 || (len(r.diverged) == 1 && !affected)
 }
 
-// noteCounters looks for such a number or list among the real writes of a step, which both machines have run.
-// before has the ideal machine's earlier values at those paths.
+// noteCounters looks for such a number or list among the actual writes of a step, which both machines have run.
+// before has the repaired machine's earlier values at those paths.
 //
 // A call may also raise a balance, so its counter is the number that grows least, of those that differ.
 // The length of a list counts as a number that grows by one.
@@ -48,32 +48,32 @@ func (r *Replay) noteCounters(s *step, before []lua.LValue) {
 	}
 	// The call may have found a table missing, and written a new one.
 	var replaced pathSet
-	for i, p := range s.real.Writes {
+	for i, p := range s.actual.Writes {
 		if r.IsLedger(p[0].String()) { // it issues no ids
 			continue
 		}
 		if _, isTable := state.TableOf(before[i]); isTable {
 			replaced.add(p)
 		}
-		switch real, ideal := r.listLengths(p); {
-		case real < ideal:
+		switch actual, repaired := r.listLengths(p); {
+		case actual < repaired:
 			lowered = min(lowered, 1)
-		case real > ideal:
+		case actual > repaired:
 			noteRaised(p, 1)
 		}
 		old, _ := before[i].(lua.LNumber)
-		ideal, isNumber := valueAt(r.ideal, p).(lua.LNumber)
-		if !isNumber || ideal <= old {
+		repaired, isNumber := valueAt(r.repaired, p).(lua.LNumber)
+		if !isNumber || repaired <= old {
 			continue
 		}
-		switch real, isNumber := valueAt(r.real, p).(lua.LNumber); {
-		case isNumber && real < ideal:
-			lowered = min(lowered, float64(ideal-old))
-		case isNumber && real > ideal:
-			noteRaised(p, float64(ideal-old))
+		switch actual, isNumber := valueAt(r.actual, p).(lua.LNumber); {
+		case isNumber && actual < repaired:
+			lowered = min(lowered, float64(repaired-old))
+		case isNumber && actual > repaired:
+			noteRaised(p, float64(repaired-old))
 		}
 	}
-	for _, p := range s.ideal.Writes {
+	for _, p := range s.repaired.Writes {
 		if replaced.overlaps(p) && r.lagsAt(p) {
 			lowered = min(lowered, 1)
 		}
@@ -84,26 +84,26 @@ func (r *Replay) noteCounters(s *step, before []lua.LValue) {
 	r.counters[method] = found
 }
 
-// lagsAt reports whether the number at p, or the list that has an item there, is smaller on the real machine.
+// lagsAt reports whether the number at p, or the list that has an item there, is smaller on the actual machine.
 func (r *Replay) lagsAt(p path) bool {
-	if real, ideal := r.listLengths(p); real < ideal {
+	if actual, repaired := r.listLengths(p); actual < repaired {
 		return true
 	}
-	real, isNumber := valueAt(r.real, p).(lua.LNumber)
-	ideal, wouldBeNumber := valueAt(r.ideal, p).(lua.LNumber)
-	return isNumber && wouldBeNumber && real < ideal
+	actual, isNumber := valueAt(r.actual, p).(lua.LNumber)
+	repaired, wouldBeNumber := valueAt(r.repaired, p).(lua.LNumber)
+	return isNumber && wouldBeNumber && actual < repaired
 }
 
 // listLengths returns the length on each machine of the list that has an item at p, or zeros if there is none.
-func (r *Replay) listLengths(p path) (real, ideal int) {
+func (r *Replay) listLengths(p path) (actual, repaired int) {
 	last := len(p) - 1
 	if p[last].Type() != lua.LTNumber {
 		return 0, 0
 	}
-	realList, exists := state.TableOf(valueAt(r.real, p[:last]))
-	idealList, wouldExist := state.TableOf(valueAt(r.ideal, p[:last]))
+	actualList, exists := state.TableOf(valueAt(r.actual, p[:last]))
+	repairedList, wouldExist := state.TableOf(valueAt(r.repaired, p[:last]))
 	if !exists || !wouldExist {
 		return 0, 0
 	}
-	return realList.Len(nil), idealList.Len(nil)
+	return actualList.Len(nil), repairedList.Len(nil)
 }

@@ -7,37 +7,37 @@ import (
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// The data alone says which rows are due, so a repair needs no ids for deadlines. A row that is overdue on the ideal
+// The data alone says which rows are due, so a repair needs no ids for deadlines. A row that is overdue on the repaired
 // machine fires after the repair.
 
-// followRow follows a tick that has fired a row's deadline. The ideal machine repeats that call if the row has the same
+// followRow follows a tick that has fired a row's deadline. The repaired machine repeats that call if the row has the same
 // time there, and the call succeeds on both. Otherwise the row stays as it is.
 func (r *Replay) followRow(s *step) error {
-	s.fires(s.real.Row.Call)
-	if !command.Succeeded(s.real.Result) {
+	s.fires(s.actual.Row.Call)
+	if !command.Succeeded(s.actual.Result) {
 		return r.settle(s)
 	}
-	refire := func() *luafsm.Effect { return r.ideal.RefireRow(s.real) }
-	withoutQuota := func() *luafsm.Effect { return r.ideal.WithoutQuota(refire) }
-	if r.ideal.HasDeadline(s.real.Row.Deadline) && command.Succeeded(r.ideal.Try(withoutQuota)) {
+	refire := func() *luafsm.Effect { return r.repaired.RefireRow(s.actual) }
+	withoutQuota := func() *luafsm.Effect { return r.repaired.WithoutQuota(refire) }
+	if r.repaired.HasDeadline(s.actual.Row.Deadline) && command.Succeeded(r.repaired.Try(withoutQuota)) {
 		return r.runAndJudge(s, refire)
 	}
-	own := slices.IndexFunc(s.real.Writes, func(p path) bool { return p[0].String() == s.Object }) // it has changed its row
-	r.find(Needless, s, nil, s.real.Writes[own])
+	own := slices.IndexFunc(s.actual.Writes, func(p path) bool { return p[0].String() == s.Object }) // it has changed its row
+	r.find(Needless, s, nil, s.actual.Writes[own])
 	return r.settle(s)
 }
 
-// overtakes reports whether a step has removed a deadline that is overdue only on the ideal machine. That deadline's
+// overtakes reports whether a step has removed a deadline that is overdue only on the repaired machine. That deadline's
 // call would be lost.
 func overtakes(s *step) bool {
-	if len(s.ideal.Overtaken) == 0 {
+	if len(s.repaired.Overtaken) == 0 {
 		return false
 	}
-	real := map[luafsm.Deadline]bool{}
-	for _, d := range s.real.Overtaken {
-		real[d] = true
+	actual := map[luafsm.Deadline]bool{}
+	for _, d := range s.actual.Overtaken {
+		actual[d] = true
 	}
-	return slices.ContainsFunc(s.ideal.Overtaken, func(d luafsm.Deadline) bool { return !real[d] })
+	return slices.ContainsFunc(s.repaired.Overtaken, func(d luafsm.Deadline) bool { return !actual[d] })
 }
 
 // Overdue counts the rows that the plan makes overdue at a time, by the prototype:method that they fire. Like Changes,
@@ -45,7 +45,7 @@ func overtakes(s *step) bool {
 func (p *Plan) Overdue(nowMs int64) map[string]int {
 	r, counts := p.replay, map[string]int{}
 	for _, object := range p.objects {
-		for method, rows := range r.ideal.OverdueOnlyHere(object, r.real, max(nowMs, r.real.Machine().Clock())) {
+		for method, rows := range r.repaired.OverdueOnlyHere(object, r.actual, max(nowMs, r.actual.Machine().Clock())) {
 			counts[r.qualified(object, method)] += rows
 		}
 	}

@@ -22,18 +22,18 @@ func deployedIn(setup luafsm.Setup) (scripts []deployed) {
 	return scripts
 }
 
-// A correction is a script that the ideal machine has in advance.
+// A correction is a script that the repaired machine has in advance.
 type correction struct {
 	script deployed
 	fix    uint64 // the deploy that has really brought it
 }
 
-// followDeploy follows a deploy that has succeeded. From a bad deploy until its fix, the ideal machine
+// followDeploy follows a deploy that has succeeded. From a bad deploy until its fix, the repaired machine
 // has the fix's version of the scripts that both of them changed, under the fix's rules.
 func (r *Replay) followDeploy(s *step) error {
 	clear(r.builtIns)
 	r.noteMethods()
-	before, setup := r.scripts, r.real.Machine().Setup()
+	before, setup := r.scripts, r.actual.Machine().Setup()
 	r.scripts = deployedIn(setup)
 	var edited []command.Script
 	for _, script := range setup.Scripts() {
@@ -41,7 +41,7 @@ func (r *Replay) followDeploy(s *step) error {
 			edited = append(edited, script)
 		}
 	}
-	if err := r.correct(s.real.Index, minus(r.scripts, before), edited); err != nil {
+	if err := r.correct(s.actual.Index, minus(r.scripts, before), edited); err != nil {
 		return err
 	}
 	scripts := slices.Clone(s.Scripts)
@@ -58,20 +58,20 @@ func (r *Replay) followDeploy(s *step) error {
 			rules[script.Name] = c.script.rules
 		}
 	}
-	return r.deployIdeal(s, scripts, rules)
+	return r.deployRepaired(s, scripts, rules)
 }
 
-// deployIdeal deploys scripts on the ideal machine, in place of s.
-func (r *Replay) deployIdeal(s *step, scripts []command.Script, rules luafsm.Rules) (err error) {
+// deployRepaired deploys scripts on the repaired machine, in place of s.
+func (r *Replay) deployRepaired(s *step, scripts []command.Script, rules luafsm.Rules) (err error) {
 	cmd := sentBy(command.Sender{Login: s.Login, As: s.As}, command.AppendDeployLike(nil, s.Head, scripts))
-	r.ideal.Machine().UnderRules(rules, func() { err = r.mustRun(s, cmd) })
-	if err != nil || !command.Succeeded(s.ideal.Result) {
+	r.repaired.Machine().UnderRules(rules, func() { err = r.mustRun(s, cmd) })
+	if err != nil || !command.Succeeded(s.repaired.Result) {
 		return err
 	}
-	got := r.ideal.Machine().Setup().Rules()
+	got := r.repaired.Machine().Setup().Rules()
 	for _, script := range scripts {
 		if _, ok := r.corrected[script.Name]; ok && got[script.Name] != rules[script.Name] {
-			return fmt.Errorf("--fix: the machine version at index %d is too old for the rules of the corrected %s; %s", s.real.Index, script.Name, UseLoad)
+			return fmt.Errorf("--fix: the machine version at index %d is too old for the rules of the corrected %s; %s", s.actual.Index, script.Name, UseLoad)
 		}
 	}
 	return nil

@@ -83,16 +83,16 @@ func (l *writtenLog) repairedCash(bad, fix uint64) (lua.LValue, error) {
 	l.must(err)
 	mistake, err := Find(ctx, logs, Request{Indexes: []uint64{bad}, Fixes: []command.Fix{{By: fix}}})
 	l.must(err)
-	real, err := logs.Before(ctx, bad)
+	actual, err := logs.Before(ctx, bad)
 	l.must(err)
-	ideal, err := logs.Copy(real)
+	repaired, err := logs.Copy(actual)
 	l.must(err)
-	r := NewReplay(real, ideal, mistake, func(int64) error { return nil })
+	r := NewReplay(actual, repaired, mistake, func(int64) error { return nil })
 	if err := logs.Follow(r.Index()).Read(ctx, uint64(l.last), r.Apply); err != nil {
 		return nil, err
 	}
 	_, err = r.Plan(0)
-	return valueAt(r.ideal, field("bank", "cash")), err
+	return valueAt(r.repaired, field("bank", "cash")), err
 }
 
 // The corrected script runs under the rules that its own deploy got, whatever the bad one had.

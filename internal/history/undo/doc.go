@@ -1,11 +1,11 @@
 // Package undo computes what the objects would hold without a mistake, for "syncsh undo".
 //
-// A Replay runs the log on two machines in lockstep. The real one applies every entry. The ideal one
+// A Replay runs the log on two machines in lockstep. The actual one applies every entry. The repaired one
 // leaves out the mistake, or runs corrected scripts, and then reruns each command that really took
-// effect, with its real index, clock, random numbers, caller and timer ids. It never fires a timer by
+// effect, with its actual index, clock, random numbers, caller and timer ids. It never fires a timer by
 // itself, and has no sessions and no quota.
 //
-// A Plan is one chunk that turns the real objects into the ideal ones. It asserts its own index, so
+// A Plan is one chunk that turns the actual objects into the repaired ones. It asserts its own index, so
 // it changes exactly the state that it was computed from, or nothing. Later calls that would have
 // gone differently are reported as Findings, some of which forbid a Plan.
 //

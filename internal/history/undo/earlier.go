@@ -26,12 +26,12 @@ func argumentsErrorf(format string, args ...any) error {
 }
 
 // followUndo follows an undo that has run since the mistake, or is part of it. The replay leaves it out, since its values
-// were computed from the real state. So this undo must take back that one, or else its mistake too, and in the same way.
+// were computed from the actual state. So this undo must take back that one, or else its mistake too, and in the same way.
 //
 // The replay continues in any case, because the advice depends on the undos that follow.
 func (r *Replay) followUndo(s *step, earlier command.Undo) error {
 	own := r.mistake.name
-	u := loggedUndo{Undo: earlier, index: s.real.Index, takenBack: r.mistake.names(s.real.Index)}
+	u := loggedUndo{Undo: earlier, index: s.actual.Index, takenBack: r.mistake.names(s.actual.Index)}
 	if u.takenBack {
 		r.undos = append(r.undos, u)
 		return r.leaveOut(s)

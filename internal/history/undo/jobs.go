@@ -28,19 +28,19 @@ var jobStates = map[string]string{"ready": "ready", "later": "delayed", "taken":
 func (r *Replay) IsQueue(object string) bool { return r.builtIn(object).Holds == builtin.Jobs }
 
 // jobsChangedBy returns the first few jobs that an undone step has changed, and whether there are more. It must be
-// called before the step is settled. The removed ones are known only while the ideal machine has the real queue.
+// called before the step is settled. The removed ones are known only while the repaired machine has the actual queue.
 func (r *Replay) jobsChangedBy(s *step, queue string) (jobs []Job, more bool) {
-	before := jobPaths(r.ideal, s.real.Writes, queue)
+	before := jobPaths(r.repaired, s.actual.Writes, queue)
 	if _, diverged := r.diverged[queue]; diverged {
 		before = nil
 	}
-	after := jobPaths(r.real, s.real.Writes, queue)
+	after := jobPaths(r.actual, s.actual.Writes, queue)
 	ids := union(slices.Sorted(maps.Keys(after)), slices.Sorted(maps.Keys(before)))
 	for _, id := range ids[:min(len(ids), sampleChangesMax)] {
 		if p, exists := after[id]; exists {
-			jobs = append(jobs, Job{ID: id, State: jobStates[p[1].String()], Value: jobValue(r.real, p)})
+			jobs = append(jobs, Job{ID: id, State: jobStates[p[1].String()], Value: jobValue(r.actual, p)})
 		} else {
-			jobs = append(jobs, Job{ID: id, State: "removed", Value: jobValue(r.ideal, before[id])})
+			jobs = append(jobs, Job{ID: id, State: "removed", Value: jobValue(r.repaired, before[id])})
 		}
 	}
 	return jobs, len(ids) > len(jobs)

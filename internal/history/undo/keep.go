@@ -14,15 +14,15 @@ func (r *Replay) keepsObject(name string) bool {
 	return slices.ContainsFunc(r.mistake.keep, func(k Kept) bool { return len(k.Path) == 1 && k.Path[0] == lua.LString(name) })
 }
 
-// isKept reports whether a path has its real value on the ideal machine, whatever a step does there.
+// isKept reports whether a path has its actual value on the repaired machine, whatever a step does there.
 func (r *Replay) isKept(p path) bool {
 	return r.remembersSweep(p) || slices.ContainsFunc(r.mistake.keep, func(k Kept) bool { return hasPrefix(p, k.Path) })
 }
 
-// keep copies to the ideal machine whatever is kept at or below a path that either machine has written.
+// keep copies to the repaired machine whatever is kept at or below a path that either machine has written.
 func (r *Replay) keep(written path) error {
 	if r.remembersSweep(written) {
-		return r.copyReal(written)
+		return r.copyActual(written)
 	}
 	for _, kept := range r.mistake.keep {
 		p := written
@@ -33,32 +33,32 @@ func (r *Replay) keep(written path) error {
 			continue
 		}
 		r.keptDamage[kept.Text] = true
-		if err := r.copyReal(p); err != nil {
+		if err := r.copyActual(p); err != nil {
 			return fmt.Errorf("--keep %s: %w", kept.Text, err)
 		}
 	}
 	return nil
 }
 
-// copyReal gives a path its real value on the ideal machine, if the table above it exists there.
-func (r *Replay) copyReal(p path) error {
+// copyActual gives a path its actual value on the repaired machine, if the table above it exists there.
+func (r *Replay) copyActual(p path) error {
 	last := len(p) - 1
 	above, keys := p[:last], p[last:]
 	if last == 0 { // an object's table can't be replaced, only its fields
-		real, exists := state.TableOf(valueAt(r.real, p))
-		ideal, wouldExist := state.TableOf(valueAt(r.ideal, p))
+		actual, exists := state.TableOf(valueAt(r.actual, p))
+		repaired, wouldExist := state.TableOf(valueAt(r.repaired, p))
 		if !exists || !wouldExist {
 			return nil
 		}
-		above, keys = p, differingKeys(real, ideal)
+		above, keys = p, differingKeys(actual, repaired)
 	}
-	return r.ideal.Edit(func(store *state.Store) error {
-		table, ok := state.TableOf(valueAt(r.ideal, above))
+	return r.repaired.Edit(func(store *state.Store) error {
+		table, ok := state.TableOf(valueAt(r.repaired, above))
 		if !ok {
 			return nil
 		}
 		for _, key := range keys {
-			value, err := store.Copy(nil, valueAt(r.real, append(slices.Clip(above), key)), anySize)
+			value, err := store.Copy(nil, valueAt(r.actual, append(slices.Clip(above), key)), anySize)
 			if err != nil {
 				return err
 			}
@@ -75,7 +75,7 @@ func (r *Replay) checkKept() error {
 	for _, kept := range r.mistake.keep {
 		object := kept.Path[0].String()
 		switch {
-		case valueAt(r.real, kept.Path) == lua.LNil:
+		case valueAt(r.actual, kept.Path) == lua.LNil:
 			return fmt.Errorf("--keep: %s does not exist", kept.Text)
 		case len(kept.Path) > 1 && r.IsBuiltIn(object):
 			return fmt.Errorf("--keep: %s is a built-in object, whose parts must agree, so it can only be kept whole: --keep %[1]s", object)

@@ -7,16 +7,16 @@ import (
 // The ledger's refund and reverse record which payment they return, so they are judged by what the undo does to that
 // payment. Any other payment may be a refund if it goes back to the payer of one that differs.
 
-// refundKind says how the real payment with a key, which the replay makes too, may return money of one that differs.
+// refundKind says how the actual payment with a key, which the replay makes too, may return money of one that differs.
 // It returns "" if it can't.
 func (r *Replay) refundKind(ledger string, key lua.LValue, move Move) Kind {
-	paid := entryValue(r.real, ledger, key, "refunds")
+	paid := entryValue(r.actual, ledger, key, "refunds")
 	if paid == lua.LNil {
-		paid = entryValue(r.real, ledger, key, "reverses")
+		paid = entryValue(r.actual, ledger, key, "reverses")
 	}
 	named := paid != lua.LNil
 	switch {
-	case named && moveOf(r.real, ledger, paid) != moveOf(r.ideal, ledger, paid):
+	case named && moveOf(r.actual, ledger, paid) != moveOf(r.repaired, ledger, paid):
 		return RefundsChanged
 	case !r.paymentsIn(ledger).refunds[asRefund(move)]:
 		return ""
@@ -26,17 +26,17 @@ func (r *Replay) refundKind(ledger string, key lua.LValue, move Move) Kind {
 	return Refunds
 }
 
-// refundsTooMuch reports whether the real payment with a key, which the replay lacks, is a refund of more than is left
+// refundsTooMuch reports whether the actual payment with a key, which the replay lacks, is a refund of more than is left
 // of a payment that the replay changes.
 func (r *Replay) refundsTooMuch(ledger string, key lua.LValue, move Move) bool {
-	paid := entryValue(r.real, ledger, key, "refunds")
+	paid := entryValue(r.actual, ledger, key, "refunds")
 	if paid == lua.LNil {
 		return false
 	}
-	corrected := moveOf(r.ideal, ledger, paid)
-	if corrected == (Move{}) || corrected == moveOf(r.real, ledger, paid) {
+	corrected := moveOf(r.repaired, ledger, paid)
+	if corrected == (Move{}) || corrected == moveOf(r.actual, ledger, paid) {
 		return false
 	}
-	refunded, _ := entryValue(r.ideal, ledger, paid, "refunded").(lua.LNumber)
+	refunded, _ := entryValue(r.repaired, ledger, paid, "refunded").(lua.LNumber)
 	return move.Amount > corrected.Amount-int64(refunded)
 }

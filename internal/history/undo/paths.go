@@ -140,17 +140,17 @@ func (s *pathSet) overlaps(p path) bool {
 // otherwise depends on the writes, and not on the size of the tables.
 //
 // It calls check for each key that it compares, and stops at the first error.
-func (s *pathSet) update(written *pathSet, real, ideal *state.Table, check func() error) (err error) {
+func (s *pathSet) update(written *pathSet, actual, repaired *state.Table, check func() error) (err error) {
 	if s.whole || written.whole {
 		*s = pathSet{}
-		state.Differing(real, nil, ideal, nil, func(key, a, b lua.LValue) bool {
+		state.Differing(actual, nil, repaired, nil, func(key, a, b lua.LValue) bool {
 			err = s.updateKey(key, &everyPath, a, b, check)
 			return err == nil
 		})
 		return err
 	}
 	for key, below := range written.below {
-		if err := s.updateKey(key, below, real.Get(nil, key), ideal.Get(nil, key), check); err != nil {
+		if err := s.updateKey(key, below, actual.Get(nil, key), repaired.Get(nil, key), check); err != nil {
 			return err
 		}
 	}

@@ -63,14 +63,14 @@ func (e *BlockedError) Error() string {
 // was called shortly before. The first comparison takes time in proportion to the size of the objects.
 // It fails if the paths use up the memory, and r must not be used then.
 func (r *Replay) Compare() error {
-	err := r.damaged.update(&r.written, r.real.Objects(), r.ideal.Objects(), func() error { return r.afford(0) })
+	err := r.damaged.update(&r.written, r.actual.Objects(), r.repaired.Objects(), func() error { return r.afford(0) })
 	r.written = pathSet{}
 	r.writes = 0
 	return err
 }
 
-// Plan returns the chunk that makes the real objects equal to the ideal ones. It tries the chunk on the
-// real machine, so it fails if the cluster would refuse it. The replay must have passed the whole mistake.
+// Plan returns the chunk that makes the actual objects equal to the repaired ones. It tries the chunk on the
+// actual machine, so it fails if the cluster would refuse it. The replay must have passed the whole mistake.
 //
 // now is a recent time of the cluster, in milliseconds. The log's own clock stands still while it is idle.
 func (r *Replay) Plan(now int64) (*Plan, error) {
@@ -82,11 +82,11 @@ func (r *Replay) Plan(now int64) (*Plan, error) {
 	}
 	size := r.measure()
 	p := &Plan{Index: r.Index(), Values: size.paths, replay: r}
-	missing := r.planTimers(p, max(now, r.real.Machine().Clock()))
+	missing := r.planTimers(p, max(now, r.actual.Machine().Clock()))
 	if blocks := r.blocks(missing); len(blocks) > 0 {
 		return nil, &BlockedError{blocks}
 	}
-	if len(p.restored) > 0 && r.real.Machine().Version() < command.RestoredTimersMachineVersion {
+	if len(p.restored) > 0 && r.actual.Machine().Version() < command.RestoredTimersMachineVersion {
 		return nil, errors.New(command.NeedsUpgrade("restoring a cancelled timer", command.RestoredTimersMachineVersion))
 	}
 	p.Stays = slices.Sorted(maps.Keys(r.keptDamage))
@@ -116,7 +116,7 @@ func (r *Replay) build(p *Plan, size *repairSize) error {
 	p.paths = r.damaged.appendPaths(make([]path, 0, size.paths), nil)
 	w := chunkWriter{steps: make([]byte, 0, size.room())}
 	for _, changed := range p.paths {
-		if err := w.set(changed, valueAt(r.ideal, changed)); err != nil {
+		if err := w.set(changed, valueAt(r.repaired, changed)); err != nil {
 			return tooLarge(err.Error())
 		}
 	}
@@ -138,7 +138,7 @@ func (r *Replay) blocks(missingTimers []*Finding) []*Finding {
 		objects[name.String()] = true
 	}
 	for _, d := range r.timers {
-		objects[cmp.Or(d.real.Object, d.ideal.Object)] = true
+		objects[cmp.Or(d.actual.Object, d.repaired.Object)] = true
 	}
 	for _, name := range slices.Sorted(maps.Keys(objects)) {
 		if r.Reversal(name) == "" {
@@ -165,33 +165,33 @@ func (r *Replay) checkSameObjects() error {
 }
 
 func (r *Replay) errOtherObject(name string) error {
-	if r.real.Machine().Has(name) {
+	if r.actual.Machine().Has(name) {
 		return fmt.Errorf("%s would not exist without the mistake, and an undo can't drop an object; drop it first", name)
 	}
 	return fmt.Errorf("%s would exist without the mistake, and an undo can't create an object; %s", name, UseLoad)
 }
 
-// try runs a plan on the real machine, and rolls it back.
+// try runs a plan on the actual machine, and rolls it back.
 func (r *Replay) try(p *Plan) error {
-	objects := r.real.Objects().Digest()
+	objects := r.actual.Objects().Digest()
 	if !p.Empty() {
 		var result []byte
 		repair := command.AppendExec(nil, p.Source, p.Args)
-		result, objects = r.real.Predict(repair)
+		result, objects = r.actual.Predict(repair)
 		if _, err := command.ParseResult(result); err != nil {
 			return r.explainTrial(repair, err)
 		}
 	}
-	if objects != r.ideal.Objects().Digest() {
+	if objects != r.repaired.Objects().Digest() {
 		return errors.New("internal error: the repair would not give the objects of the replay")
 	}
 	return nil
 }
 
-// explainTrial returns the error for a repair that has failed on the real machine.
+// explainTrial returns the error for a repair that has failed on the actual machine.
 func (r *Replay) explainTrial(repair []byte, err error) error {
 	if e, ok := errors.AsType[*command.Error](err); ok && e.Code == command.CodeScript {
-		if mismatch := r.real.Mismatch(repair); mismatch != "" {
+		if mismatch := r.actual.Mismatch(repair); mismatch != "" {
 			return fmt.Errorf("the repaired data would not match its schema: %s; deploy a class that allows such values, and undo again", mismatch)
 		}
 	}
@@ -217,12 +217,12 @@ func tooLarge(reason string) error {
 // time in proportion to the size of those objects, and must run once, on any goroutine. Like Changes, Summary must
 // be called before the replay continues.
 func (p *Plan) Summary() func() []string {
-	real, ideal := p.replay.real.Machine().Publish(), p.replay.ideal.Machine().Publish()
+	actual, repaired := p.replay.actual.Machine().Publish(), p.replay.repaired.Machine().Publish()
 	objects := minus(p.objects, p.Ledgers())
 	return func() []string {
-		defer real.Release()
-		defer ideal.Release()
-		return luafsm.Summarize(real, ideal, objects)
+		defer actual.Release()
+		defer repaired.Release()
+		return luafsm.Summarize(actual, repaired, objects)
 	}
 }
 
@@ -232,8 +232,8 @@ func (p *Plan) Changes() []command.Changed {
 	for i, changed := range p.paths {
 		changes[i] = command.Changed{
 			Path: encodePath(changed),
-			Old:  seen(valueAt(p.replay.real, changed), state.Limits{}),
-			New:  seen(valueAt(p.replay.ideal, changed), state.Limits{}),
+			Old:  seen(valueAt(p.replay.actual, changed), state.Limits{}),
+			New:  seen(valueAt(p.replay.repaired, changed), state.Limits{}),
 		}
 	}
 	return changes

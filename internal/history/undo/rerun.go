@@ -40,13 +40,13 @@ func (m *Mistake) findReruns(ctx context.Context, logs *history.Past) error {
 
 // followRerun follows a call or chunk that --rerun names by its index.
 func (r *Replay) followRerun(s *step, undone bool) error {
-	index := s.real.Index
+	index := s.actual.Index
 	switch {
 	case undone:
 		return fmt.Errorf("--rerun %d: that call is also among those to undo; leave it out of one or the other", index)
-	case !s.real.Ran:
+	case !s.actual.Ran:
 		return fmt.Errorf("--rerun %d: that call never ran: it was a retry, or was rejected", index)
-	case command.Succeeded(s.real.Result) && !changedNothing(s.real):
+	case command.Succeeded(s.actual.Result) && !changedNothing(s.actual):
 		err := r.followCall(s)
 		if !s.allowed {
 			r.needlessReruns = append(r.needlessReruns, index)
@@ -55,7 +55,7 @@ func (r *Replay) followRerun(s *step, undone bool) error {
 	}
 	s.meant = true
 	err := r.runAndJudge(s, r.rerunning(s, outsideSession(s.encoded)))
-	if !changedNothing(s.ideal) {
+	if !changedNothing(s.repaired) {
 		r.Reruns++
 	}
 	return err
@@ -80,10 +80,10 @@ type trial struct {
 	retries    bool // it pays under the key of an undone payment
 }
 
-// tryCall runs a call on the ideal machine, and rolls it back.
+// tryCall runs a call on the repaired machine, and rolls it back.
 func (r *Replay) tryCall(rerun func() *luafsm.Effect) trial {
 	var e *luafsm.Effect
-	result := r.ideal.Try(func() *luafsm.Effect {
+	result := r.repaired.Try(func() *luafsm.Effect {
 		e = rerun()
 		return e
 	})

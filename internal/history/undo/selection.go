@@ -95,7 +95,7 @@ func contains(outer, inner command.Selection) bool {
 
 // selects reports whether the mistake's selections include a step, and remembers that.
 func (r *Replay) selects(s *step) bool {
-	index := s.real.Index
+	index := s.actual.Index
 	if !traitsOf(&s.Command).selectedBy(r.mistake.name.Selections, index) || !isSelectable(&s.Command) {
 		return false
 	}

@@ -42,18 +42,18 @@ const (
 // measure returns the size of the repair. The comparison must be up to date.
 func (r *Replay) measure() *repairSize {
 	size := new(repairSize)
-	size.addPaths(&r.damaged, r.ideal.Objects(), 1)
+	size.addPaths(&r.damaged, r.repaired.Objects(), 1)
 	return size
 }
 
 // addPaths counts the steps for the damaged paths below a table, whose keys are at the given depth.
-func (z *repairSize) addPaths(damaged *pathSet, ideal *state.Table, depth int) {
+func (z *repairSize) addPaths(damaged *pathSet, repaired *state.Table, depth int) {
 	for key, inner := range damaged.below {
 		z.addValue(lua.LNumber(depth))
 		if depth > 1 { // a step has an object's number, not its name
 			z.addValue(key)
 		}
-		value := ideal.Get(nil, key)
+		value := repaired.Get(nil, key)
 		if table, isTable := state.TableOf(value); isTable && !inner.whole {
 			z.addValue(lua.LNil)
 			z.decoded += touchBytes
@@ -91,7 +91,7 @@ func (z *repairSize) addValue(v lua.LValue) {
 	})
 }
 
-// toTry returns the memory that it takes to run a finished chunk on the real machine: for the command, its
+// toTry returns the memory that it takes to run a finished chunk on the actual machine: for the command, its
 // strings and the rest.
 func (z *repairSize) toTry() int64 { return 2*z.encoded + z.decoded }
 

@@ -9,10 +9,10 @@ import (
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-// divergedReplay returns a replay whose object o was filled by one chunk, and then changed by another on the real machine.
+// divergedReplay returns a replay whose object o was filled by one chunk, and then changed by another on the actual machine.
 func divergedReplay(t *testing.T, fill, mistake string) *Replay {
 	machine := func(chunks ...string) *luafsm.Machine {
-		tracer := replayWithScripts(t, command.Script{Name: "o.lua", Source: `object "o"`}).real
+		tracer := replayWithScripts(t, command.Script{Name: "o.lua", Source: `object "o"`}).actual
 		for _, chunk := range chunks {
 			effect := tracer.Rerun(&luafsm.Effect{Index: uint64(tracer.Machine().Index()) + 1}, command.AppendExec(nil, chunk, codec.AppendArrayLen(nil, 0)))
 			if _, err := command.ParseResult(effect.Result); err != nil {
@@ -44,7 +44,7 @@ func TestMeasuredSizeIsCloseBelowTheSteps(t *testing.T) {
 		size, paths := r.measure(), r.damaged.appendPaths(nil, nil)
 		var w chunkWriter
 		for _, p := range paths {
-			if err := w.set(p, valueAt(r.ideal, p)); err != nil {
+			if err := w.set(p, valueAt(r.repaired, p)); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -11,7 +11,7 @@ import (
 
 // The built-in kv has one timer for all its keys with a ttl. A mistake in one key moves that timer, so
 // later calls would need timers that never existed. But kv hides expired keys, however late it sweeps.
-// So the ideal machine sweeps when the real one did, and a sweep after the repair sets the timer right.
+// So the repaired machine sweeps when the actual one did, and a sweep after the repair sets the timer right.
 //
 // The same goes for the keys of a ledger, which promises only to keep them for at least their ttl.
 

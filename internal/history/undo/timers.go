@@ -11,22 +11,22 @@ import (
 )
 
 // A repair can cancel a timer, and restore one that was cancelled, but can't issue an id. So every timer
-// that the ideal machine needs must really have been set, under the same id. periodic.go has the exception for its deadline.
+// that the repaired machine needs must really have been set, under the same id. periodic.go has the exception for its deadline.
 
 // A timerDifference is a timer that only one machine has, or that has other arguments on each.
 type timerDifference struct {
-	real, ideal command.TimerSet // the ID is 0 on the machine that lacks it
-	cause       Example          // set if the ideal machine has it
-	failed      bool             // the ideal machine has it as a failed timer
+	actual, repaired command.TimerSet // the ID is 0 on the machine that lacks it
+	cause            Example          // set if the repaired machine has it
+	failed           bool             // the repaired machine has it as a failed timer
 }
 
-// followTick fires the timer that has really fired, unless the ideal machine lacks it.
+// followTick fires the timer that has really fired, unless the repaired machine lacks it.
 func (r *Replay) followTick(s *step) error {
-	id := s.real.Fired
+	id := s.actual.Fired
 	delete(r.heldUp, id)
-	timer, _ := r.ideal.Timer(id)
+	timer, _ := r.repaired.Timer(id)
 	if timer.ID == 0 {
-		s.fires(r.timers[id].real)
+		s.fires(r.timers[id].actual)
 		if r.ownTimers[id] {
 			r.noteFootprints(s)
 		}
@@ -35,15 +35,15 @@ func (r *Replay) followTick(s *step) error {
 	s.fires(timer)
 	if early, isEarly := r.early[id]; isEarly {
 		delete(r.early, id)
-		if s.real.Clock < early.due {
+		if s.actual.Clock < early.due {
 			return r.skipEarly(s, timer, early)
 		}
 	}
-	refire := func() *luafsm.Effect { return r.ideal.Refire(s.real) }
-	remaining, stored := r.real.Timer(id)
+	refire := func() *luafsm.Effect { return r.repaired.Refire(s.actual) }
+	remaining, stored := r.actual.Timer(id)
 	parked := remaining.ID != 0 && !stored // it waits for its method or for the quota, and will fire again
-	if parked || !command.Succeeded(s.real.Result) {
-		switch result := r.ideal.Try(refire); {
+	if parked || !command.Succeeded(s.actual.Result) {
+		switch result := r.repaired.Try(refire); {
 		case !command.Succeeded(result):
 		case parked:
 			r.heldUp[id] = r.describe(Failed, s, result, nil)
@@ -52,19 +52,19 @@ func (r *Replay) followTick(s *step) error {
 			f.timers = []int64{id}
 			r.add(f)
 		}
-		r.ideal.MatchTimer(id, r.real)
+		r.repaired.MatchTimer(id, r.actual)
 		return r.settle(s)
 	}
-	if changedNothing(s.real) {
-		if result := r.ideal.Try(refire); !command.Succeeded(result) {
+	if changedNothing(s.actual) {
+		if result := r.repaired.Try(refire); !command.Succeeded(result) {
 			r.find(Declined, s, result, nil)
-			r.ideal.RemoveTimer(id)
+			r.repaired.RemoveTimer(id)
 			return r.settle(s)
 		}
 	}
 	return r.runAndJudge(s, func() *luafsm.Effect {
 		effect := refire()
-		r.ideal.RemoveTimer(id) // in case it has failed
+		r.repaired.RemoveTimer(id) // in case it has failed
 		return effect
 	})
 }
@@ -74,7 +74,7 @@ func (r *Replay) followTick(s *step) error {
 func (r *Replay) FailedTimers(f *Finding) []int64 {
 	ids := slices.Compact(slices.Sorted(slices.Values(f.timers)))
 	return slices.DeleteFunc(ids, func(id int64) bool {
-		_, failed := r.real.Timer(id)
+		_, failed := r.actual.Timer(id)
 		return !failed || r.isSurplus(id)
 	})
 }
@@ -89,13 +89,13 @@ func (s *step) fires(timer command.TimerSet) {
 // followResolution follows an operator's command that has retried or discarded failed timers. Running it
 // again could select others, since it takes a page of them.
 func (r *Replay) followResolution(s *step) error {
-	for _, id := range r.ideal.TimerIDs() {
-		real, failed := r.real.Timer(id)
-		_, wouldHaveFailed := r.ideal.Timer(id)
+	for _, id := range r.repaired.TimerIDs() {
+		actual, failed := r.actual.Timer(id)
+		_, wouldHaveFailed := r.repaired.Timer(id)
 		known, differs := r.timers[id]
-		goneBefore := differs && known.real.ID == 0
-		if !goneBefore && (real.ID == 0 || failed != wouldHaveFailed) {
-			r.ideal.MatchTimer(id, r.real)
+		goneBefore := differs && known.actual.ID == 0
+		if !goneBefore && (actual.ID == 0 || failed != wouldHaveFailed) {
+			r.repaired.MatchTimer(id, r.actual)
 		}
 		if goneBefore && wouldHaveFailed && s.Action == command.RetryTimers {
 			r.add(missingTimer(known)) // it may have fired then, so cancelling it later resolves nothing
@@ -106,23 +106,23 @@ func (r *Replay) followResolution(s *step) error {
 
 // settleTimers compares the timers that a step has set, fired or cancelled on either machine.
 func (r *Replay) settleTimers(s *step) {
-	for _, id := range setBy(s.ideal) {
-		own, _ := r.ideal.Timer(id)
-		real, _ := r.real.Timer(id)
-		if own.ID == 0 || (own.Object == real.Object && own.Method == real.Method && own.Due == real.Due) {
+	for _, id := range setBy(s.repaired) {
+		own, _ := r.repaired.Timer(id)
+		actual, _ := r.actual.Timer(id)
+		if own.ID == 0 || (own.Object == actual.Object && own.Method == actual.Method && own.Due == actual.Due) {
 			continue
 		}
-		r.ideal.RemoveTimer(id)
+		r.repaired.RemoveTimer(id)
 		if r.isSweep(own) {
 			continue
 		}
 		if r.keepsObject(own.Object) {
 			r.keptDamage[own.Object] = true
-		} else if !r.standInForRepeat(s, real, own) {
+		} else if !r.standInForRepeat(s, actual, own) {
 			r.findTimer(NeedsTimer, s, own)
 		}
 	}
-	touched := slices.Concat(touchedBy(s.real), touchedBy(s.ideal))
+	touched := slices.Concat(touchedBy(s.actual), touchedBy(s.repaired))
 	switch s.Kind {
 	case command.Exec:
 		restored, _ := command.RestoredTimers([]byte(s.Source), s.Args) // a chunk with a malformed list has restored none
@@ -130,7 +130,7 @@ func (r *Replay) settleTimers(s *step) {
 			touched = append(touched, int64(timer.ID))
 		}
 	case command.Drop, command.DropAll, command.Timers, command.TimersAfter:
-		touched = slices.Concat(r.real.TimerIDs(), r.ideal.TimerIDs(), slices.Sorted(maps.Keys(r.timers)), slices.Sorted(maps.Keys(r.heldUp)))
+		touched = slices.Concat(r.actual.TimerIDs(), r.repaired.TimerIDs(), slices.Sorted(maps.Keys(r.timers)), slices.Sorted(maps.Keys(r.heldUp)))
 	}
 	for _, id := range touched {
 		r.compareTimer(id, s)
@@ -159,46 +159,46 @@ func touchedBy(e *luafsm.Effect) []int64 {
 
 // compareTimer updates r.timers for a timer that a step may have changed.
 func (r *Replay) compareTimer(id int64, s *step) {
-	real, _ := r.real.Timer(id)
-	ideal, failed := r.ideal.Timer(id)
+	actual, _ := r.actual.Timer(id)
+	repaired, failed := r.repaired.Timer(id)
 	known, isKnown := r.timers[id]
 	delete(r.timers, id)
-	onlyIdeal := isKnown && known.real.ID == 0
-	if onlyIdeal && ideal.ID == 0 && !known.failed && known.ideal.Due <= s.real.Clock {
+	onlyRepaired := isKnown && known.actual.ID == 0
+	if onlyRepaired && repaired.ID == 0 && !known.failed && known.repaired.Due <= s.actual.Clock {
 		r.add(missingTimer(known)) // it is cancelled now, but would have fired by then
 	}
-	if lost := r.heldUp[id]; lost != nil && real.ID == 0 {
+	if lost := r.heldUp[id]; lost != nil && actual.ID == 0 {
 		r.add(lost)
 		delete(r.heldUp, id)
 	}
-	evicted := real.ID == 0 && failed && !isKnown && !slices.Contains(s.real.Cancelled, id)
-	equal := real.ID == ideal.ID && bytes.Equal(real.Args, ideal.Args)
+	evicted := actual.ID == 0 && failed && !isKnown && !slices.Contains(s.actual.Cancelled, id)
+	equal := actual.ID == repaired.ID && bytes.Equal(actual.Args, repaired.Args)
 	switch {
-	case r.isSweep(real), r.isSweep(ideal):
-		r.ideal.CopyTimer(id, r.real)
-	case r.keepsObject(real.Object), r.keepsObject(ideal.Object):
+	case r.isSweep(actual), r.isSweep(repaired):
+		r.repaired.CopyTimer(id, r.actual)
+	case r.keepsObject(actual.Object), r.keepsObject(repaired.Object):
 		if !equal && !evicted {
-			r.keptDamage[cmp.Or(real.Object, ideal.Object)] = true
+			r.keptDamage[cmp.Or(actual.Object, repaired.Object)] = true
 		}
-		r.ideal.CopyTimer(id, r.real)
+		r.repaired.CopyTimer(id, r.actual)
 	case equal:
-	case evicted: // only the real machine evicts failed timers
-	case ideal.ID == 0:
-		r.timers[id] = timerDifference{real: real}
-	case isKnown && known.ideal.ID != 0:
-		r.timers[id] = timerDifference{real, ideal, known.cause, failed}
+	case evicted: // only the actual machine evicts failed timers
+	case repaired.ID == 0:
+		r.timers[id] = timerDifference{actual: actual}
+	case isKnown && known.repaired.ID != 0:
+		r.timers[id] = timerDifference{actual, repaired, known.cause, failed}
 	default:
-		r.timers[id] = timerDifference{real, ideal, s.example(), failed}
+		r.timers[id] = timerDifference{actual, repaired, s.example(), failed}
 	}
 	if _, differs := r.timers[id]; differs {
-		r.timersDiverged[cmp.Or(real.Object, ideal.Object)] = true
+		r.timersDiverged[cmp.Or(actual.Object, repaired.Object)] = true
 	}
 }
 
-// isSurplus reports whether only the real machine has a timer.
+// isSurplus reports whether only the actual machine has a timer.
 func (r *Replay) isSurplus(id int64) bool {
 	d, differs := r.timers[id]
-	return differs && d.ideal.ID == 0
+	return differs && d.repaired.ID == 0
 }
 
 // planTimers adds the timers to cancel and to restore to a plan, and returns the findings for those that
@@ -207,11 +207,11 @@ func (r *Replay) planTimers(p *Plan, clock int64) (missing []*Finding) {
 	missing = r.earlyTimers()
 	for _, id := range slices.Sorted(maps.Keys(r.timers)) {
 		d := r.timers[id]
-		timer, pending := r.ideal.Restorable(id)
+		timer, pending := r.repaired.Restorable(id)
 		switch {
-		case d.ideal.ID == 0:
-			p.Cancelled.add(id, r.qualified(d.real.Object, d.real.Method))
-		case d.real.ID == 0 && pending && timer.Due > clock:
+		case d.repaired.ID == 0:
+			p.Cancelled.add(id, r.qualified(d.actual.Object, d.actual.Method))
+		case d.actual.ID == 0 && pending && timer.Due > clock:
 			p.Restored.add(id, r.qualified(timer.Object, timer.Method))
 			p.restored = append(p.restored, timer)
 		default:
@@ -223,5 +223,5 @@ func (r *Replay) planTimers(p *Plan, clock int64) (missing []*Finding) {
 
 // missingTimer returns the finding for a timer that is needed, but can't be restored or has other arguments.
 func missingTimer(d timerDifference) *Finding {
-	return newFinding(MissingTimer, d.ideal.Object+":"+d.ideal.Method, d.ideal.Object, d.cause)
+	return newFinding(MissingTimer, d.repaired.Object+":"+d.repaired.Method, d.repaired.Object, d.cause)
 }

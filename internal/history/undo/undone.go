@@ -39,7 +39,7 @@ type request struct{ session, serial uint64 }
 func (r *Replay) leaveOut(s *step) error {
 	r.UndoneCalls[r.methodOf(s)]++
 	r.undoneHashes[r.hash(s)] = true
-	o := original{index: s.real.Index}
+	o := original{index: s.actual.Index}
 	if first, imported := r.mistake.importOf(&s.Command); imported {
 		o = original{index: first, imported: true}
 	} else {
@@ -53,9 +53,9 @@ func (r *Replay) leaveOut(s *step) error {
 // passOver follows a command of the mistake that has failed, or was a retry. Among other calls that is
 // harmless, unless the operator has named a retry in place of the call that ran.
 func (r *Replay) passOver(s *step) error {
-	index := s.real.Index
+	index := s.actual.Index
 	_, imported := r.mistake.importOf(&s.Command)
-	retriesAnother := command.Succeeded(s.real.Result) && !r.requests[request{s.Session, s.Serial}]
+	retriesAnother := command.Succeeded(s.actual.Result) && !r.requests[request{s.Session, s.Serial}]
 	selected := r.mistake.names(index) && !imported
 	if selected && (s.Kind.Deploys() || retriesAnother || isSingleCall(r.mistake.name)) {
 		return errNoEffect(index)
@@ -81,7 +81,7 @@ func (r *Replay) Footprint(object string) *Footprint { return r.footprints[objec
 
 // noteFootprints records what an undone step did. It must be called before the step is settled.
 func (r *Replay) noteFootprints(s *step) {
-	for _, id := range setBy(s.real) {
+	for _, id := range setBy(s.actual) {
 		r.ownTimers[id] = true
 	}
 	for _, object := range r.objectsChangedBy(s) {
@@ -103,13 +103,13 @@ func (r *Replay) noteFootprints(s *step) {
 
 // objectsChangedBy returns the sorted names of the objects whose values or timers an undone step has changed.
 func (r *Replay) objectsChangedBy(s *step) (objects []string) {
-	for _, p := range s.real.Writes {
+	for _, p := range s.actual.Writes {
 		objects = append(objects, p[0].String())
 	}
-	for _, id := range touchedBy(s.real) {
-		if set, _ := r.real.Timer(id); set.ID != 0 {
+	for _, id := range touchedBy(s.actual) {
+		if set, _ := r.actual.Timer(id); set.ID != 0 {
 			objects = append(objects, set.Object)
-		} else if cancelled, _ := r.ideal.Timer(id); cancelled.ID != 0 {
+		} else if cancelled, _ := r.repaired.Timer(id); cancelled.ID != 0 {
 			objects = append(objects, cancelled.Object)
 		}
 	}
@@ -119,9 +119,9 @@ func (r *Replay) objectsChangedBy(s *step) (objects []string) {
 
 func (r *Replay) sample(s *step, object string) Sample {
 	sample := Sample{Example: s.example()}
-	for _, p := range s.real.Writes {
+	for _, p := range s.actual.Writes {
 		if p[0].String() == object && len(sample.Changes) < sampleChangesMax {
-			value := seen(valueAt(r.real, p), state.Limits{Bytes: sampleValueBytesMax})
+			value := seen(valueAt(r.actual, p), state.Limits{Bytes: sampleValueBytesMax})
 			sample.Changes = append(sample.Changes, command.Changed{Path: encodePath(p), New: value})
 		}
 	}
