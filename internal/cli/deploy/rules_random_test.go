@@ -254,3 +254,27 @@ func TestNoPcallChangesSilently(t *testing.T) {
 		}
 	}
 }
+
+// At machine version 15, a module has rules of its own. A pcall that moves from there into its script changes its meaning.
+func TestPcallThatMovesIntoAnOldScriptIsARisk(t *testing.T) {
+	w := &pcallWorld{t: t, m: luafsm.New(luafsm.Options{}), querier: luafsm.NewQuerier(), seen: map[string]int{}}
+	mail := func(try string) command.Script {
+		return command.Script{Name: "mail.lua", Source: `local O = object "mail"
+local try = ` + try + `
+function O.replicated:probe()
+  self.seen = "undone"
+  try(function() self.seen = "kept" error("no") end)
+  return self.seen
+end`}
+	}
+	const module = `return function(f) return pcall(f) end`
+	w.upgrade(savepointsVersion - 1)
+	w.deploy("start", mail("pcall"))
+	w.deploy("edit", mail(`require "m"`), command.Script{Name: "m.lua", Source: module})
+	w.upgrade(savepointsVersion)
+	w.deploy("module", command.Script{Name: "m.lua", Source: module + " -- edited"})
+	w.rollBack("mail.lua")
+	if w.seen["rollback to kept"] != 1 {
+		w.failf("the rollback has not changed the pcall: %v", w.seen)
+	}
+}
