@@ -10,6 +10,7 @@ package sqlquery
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/ncruces/go-sqlite3"
 )
@@ -26,6 +27,8 @@ type guard struct {
 	sample  string // an expression that has the type of the other side
 	// lenient lets text pass unless it spells a number, since no conversion would make it equal to one.
 	lenient bool
+	// mixed is set if one side has only numbers, and the other only text.
+	mixed bool
 }
 
 // A mismatch is a number and a text that have reached a comparison.
@@ -44,6 +47,9 @@ func (d *database) answerUnlessMixed(conditions []condition, columns []string, o
 	}
 	if len(guards) == 0 {
 		return d.answerWithIndexes(conditions, columns, out)
+	}
+	if d.ranges != nil && slices.ContainsFunc(guards, func(g guard) bool { return g.mixed }) { // any row may reach the comparison
+		return errNeedsAllRows
 	}
 	failed, err := registerGuards(d.conn, guards)
 	if err != nil {
@@ -102,7 +108,9 @@ func (check typeCheck) guardFor(c condition) guard {
 	case c.isOrdered():
 		return check.guardForOrder(c)
 	case check.isMixed(c):
-		return c.guardLeft(sampleOf(check.firstKind(c.b)))
+		g := c.guardLeft(sampleOf(check.firstKind(c.b)))
+		g.mixed = true
+		return g
 	}
 	// A guard would keep a join from using an index, so unknown values are checked only against a constant.
 	var g guard
@@ -124,7 +132,9 @@ func (check typeCheck) guardForOrder(c condition) guard {
 	case a != 0 && a == b:
 		return guard{}
 	case b != 0:
-		return c.guardLeft(sampleOf(b))
+		g := c.guardLeft(sampleOf(b))
+		g.mixed = a != 0
+		return g
 	case a != 0:
 		return c.guardRight(sampleOf(a))
 	case c.left.text.isEnclosed() && c.right.text.isEnclosed(): // these may be rows, which no function takes
@@ -147,7 +157,7 @@ func (check typeCheck) keepingCollation(g guard) guard {
 	} else {
 		moved = g.guardLeft(check.textOf(g.right.text))
 	}
-	moved.lenient = g.lenient
+	moved.lenient, moved.mixed = g.lenient, g.mixed
 	return moved
 }
 

@@ -84,6 +84,7 @@ func TestRangesEqualTheFullCopy(t *testing.T) {
 		sum + "where at < unixepoch('1970-01-01 00:01') - 30":            true,
 		sum + "where at > 190 and due > 5":                               false, // an error
 		"select tag, * from o.paid where at < 9":                         true,
+		sum + "where not 1 < at and 9 > tag":                             false, // an error, though only a row without a tag reaches the comparison
 		sum + "where at < 60 and card = 1":                               false, // only a row outside the range makes it valid
 		"select cents + 90 as fee from o.paid where fee > 190":           false, // the alias, since the field has two spellings
 		sum + "where at < 9 and cents > 1 or at > 190":                   false,
