@@ -27,12 +27,17 @@ func (r *helperRun) startKeyedJobs() (stop func()) {
 	return func() {
 		r.must(os.Remove(file))
 		r.addRecords(record{at: time.Now(), driver: "test", kind: "last-add"})
-		// A driver that lacks CPU may have a long backlog, so wait for as long as that shrinks.
-		for left := r.ownJobs(); left > 0; left = r.ownJobs() {
-			if !nodetest.PollUntil(recoveryTimeout, func() bool { return r.ownJobs() < left }) {
-				r.T.Errorf("jobs: %d remain in the drivers' own queues, and none has ended for %v", left, recoveryTimeout)
-				return
-			}
+		r.awaitDrained("the drivers' own queues", r.ownJobs)
+	}
+}
+
+// awaitDrained waits until no job is left. A driver that lacks CPU may have a long backlog, so the wait lasts
+// for as long as the backlog shrinks.
+func (r *helperRun) awaitDrained(queues string, jobs func() int) {
+	for left := jobs(); left > 0; left = jobs() {
+		if !nodetest.PollUntil(recoveryTimeout, func() bool { return jobs() < left }) {
+			r.T.Errorf("jobs: %d remain in %s, and none has ended for %v", left, queues, recoveryTimeout)
+			return
 		}
 	}
 }

@@ -125,8 +125,8 @@ func (r *helperRun) runRounds(round func(*rand.Rand)) {
 		round(random)
 	}
 	stopPauses()
+	stopKeyedJobs() // or the job that shows a working driver would wait behind their backlog
 	r.awaitWorking("the last fault", recoveryTimeout)
-	stopKeyedJobs()
 	stopLoad()
 	stopTicks()
 	r.drainAndStopDrivers()
@@ -535,14 +535,10 @@ func (r *helperRun) runFaultRound(random *rand.Rand) {
 // fails the test if jobs remain in the queue. Any other timeout is left for the history checks to
 // report.
 func (r *helperRun) drainAndStopDrivers() {
-	var jobs, ticks any
-	nodetest.PollUntil(recoveryTimeout, func() bool {
-		jobs, _ = r.directClient.Get(r.T.Context(), "queue", "count")
-		return jobs == int64(0)
+	r.awaitDrained("the shared queue", func() (count int) {
+		r.readState(&count, "queue", "count")
+		return count
 	})
-	if jobs != int64(0) {
-		r.T.Errorf("jobs: %v remain in the queue", jobs)
-	}
 	ticks, err := r.directClient.Get(r.T.Context(), "probe", "pair", "up")
 	if err != nil {
 		r.T.Fatal(err)
