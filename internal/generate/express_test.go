@@ -122,6 +122,7 @@ async def borrow():  # returns once the event loop has sent a call itself
         await cluster.acall("o", "m", "warm")
         if express and express.response is not None and not express._ended:
             return express
+        await asyncio.sleep(0.001)  # without a GIL, the next call may come before the dispatcher is idle
     raise AssertionError("the event loop sends no calls")
 
 async def turns(n):
