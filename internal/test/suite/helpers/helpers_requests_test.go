@@ -58,7 +58,9 @@ func (q requester) repeat(name string, check func(requester, int64) error) {
 	defer q.client.Close()
 	defer q.http.Client.CloseIdleConnections()
 	passed := 0
-	for n := int64(1); q.ctx.Err() == nil; n++ {
+	var n int64
+	attempt := func() {
+		n++
 		switch err := check(q, n); {
 		case err == nil:
 			passed++
@@ -67,6 +69,15 @@ func (q requester) repeat(name string, check func(requester, int64) error) {
 			q.T.Errorf("%s: attempt %d at %s: %v", name, n, time.Now().Format(recordTime), err)
 		}
 		time.Sleep(rand.N(2*time.Second + 4*pace()))
+	}
+	for q.ctx.Err() == nil {
+		attempt()
+	}
+	// On a busy host, faults may have interrupted every attempt.
+	afterFaults, cancel := context.WithTimeout(q.T.Context(), 3*recoveryTimeout)
+	defer cancel()
+	for q.ctx = afterFaults; passed == 0 && q.ctx.Err() == nil; {
+		attempt()
 	}
 	if passed == 0 {
 		q.T.Errorf("%s: no attempt was conclusive", name)
