@@ -64,7 +64,7 @@ func runRelayed(t *testing.T, r *rig, s command.Script, lines []string, relayMod
 		command := line
 		if m := docCall.FindStringSubmatch(line[2:]); m != nil && line[0] == '>' && m[1] == name {
 			calledMethods[m[2]] = true
-			if mt := r.m.prog.defs[name].methods[m[2]]; relayMode != "" && mt != nil && mt.kind != kindLocal {
+			if mt := r.m.prog.defs[name].methods[m[2]]; relayMode != "" && mt != nil && mt.kind != kindLocal && !mt.private() {
 				prefix := map[bool]string{true: "q_", false: "r_"}[mt.kind == kindQuery]
 				command = fmt.Sprintf("> relay:%s%s(%s)", prefix, relayMode, strings.TrimSuffix(fmt.Sprintf("%q, %s", m[2], m[3]), ", "))
 			}
@@ -82,7 +82,7 @@ func runRelayed(t *testing.T, r *rig, s command.Script, lines []string, relayMod
 	return out
 }
 
-// It must not matter whether a built-in object's method is called by a client or by another object.
+// It must not matter whether a built-in object's public method is called by a client or by another object.
 // The results, events, timers and state must be the same in both cases.
 func TestLibraryFromAnotherObject(t *testing.T) {
 	effort.Long(t)
