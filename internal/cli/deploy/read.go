@@ -38,7 +38,7 @@ func collect(files, deployed []string) (*collection, error) {
 		}
 		out = append(out, read)
 	}
-	c := &collection{scripts: out, modules: testModules(out)}
+	c := &collection{scripts: out, modules: findModules(out)}
 	dirs := c.nameModules(files, deployed)
 	for i, read := range out {
 		if slices.ContainsFunc(out[:i], func(s command.Script) bool { return s.Name == read.Name }) {
