@@ -16,7 +16,7 @@ import (
 
 // release is the number of this release. Between releases it is that of the next one, followed
 // by -dev. It is in the source so that a build needs no git tags; "make dist" reads it too.
-const release = "0.19.0-dev"
+const release = "0.20.0-dev"
 
 // version identifies this build. A packager can override it with -X main.version=...
 var version string
