@@ -45,7 +45,11 @@ func eachRelease(t *testing.T, test func(t *testing.T, fixtures string)) {
 // unpack extracts a past release's data directory from the archive in the directory "fixtures". It
 // returns the path of the extracted copy, which is temporary.
 func unpack(t *testing.T, fixtures string) string {
-	f := must(os.Open(filepath.Join(fixtures, "data.tar.gz")))
+	return unpackArchive(t, filepath.Join(fixtures, "data.tar.gz"))
+}
+
+func unpackArchive(t *testing.T, file string) string {
+	f := must(os.Open(file))
 	defer f.Close()
 	dir, archive := t.TempDir(), tar.NewReader(must(gzip.NewReader(f)))
 	for {

@@ -2,8 +2,6 @@ package release
 
 import (
 	"fmt"
-	"os"
-	"path/filepath"
 	"testing"
 
 	"github.com/syncsh/syncsh/client"
@@ -17,29 +15,18 @@ import (
 // It has the rows of the snapshot, and those of the log after it.
 func TestSpilledDirectoryStarts(t *testing.T) {
 	effort.Integration(t)
-	archives := must(filepath.Glob("testdata/*/spilled.tar.gz"))
-	if len(archives) == 0 {
-		t.Fatal("no release has a spilled directory")
-	}
-	for _, archive := range archives {
-		fixtures := filepath.Dir(archive)
-		t.Run(filepath.Base(fixtures), func(t *testing.T) {
-			renamed := t.TempDir() // unpack reads data.tar.gz
-			if err := os.Symlink(must(filepath.Abs(archive)), filepath.Join(renamed, "data.tar.gz")); err != nil {
-				t.Fatal(err)
+	eachArchive(t, "spilled.tar.gz", func(t *testing.T, data, key string) {
+		addr := wiretest.Addrs(t, 1)[0]
+		cluster.StartNode(t, node.Config{Name: "n1", Addr: addr, Data: data, KeyFile: key, Memory: 256 << 20})
+		c := cluster.Dial(t, client.Config{Addrs: []string{addr}, KeyFile: key})
+		for _, row := range []int{1, 40_000, 80_100} {
+			want := fmt.Sprintf("[%d 1000 80100]", row)
+			if got, err := c.Query(t.Context(), "archive", "get", row); fmt.Sprint(got) != want {
+				t.Errorf("row %d: got %v, %v, want %s", row, got, err, want)
 			}
-			key, addr := filepath.Join(fixtures, "cluster.key"), wiretest.Addrs(t, 1)[0]
-			cluster.StartNode(t, node.Config{Name: "n1", Addr: addr, Data: unpack(t, renamed), KeyFile: key, Memory: 256 << 20})
-			c := cluster.Dial(t, client.Config{Addrs: []string{addr}, KeyFile: key})
-			for _, row := range []int{1, 40_000, 80_100} {
-				want := fmt.Sprintf("[%d 1000 80100]", row)
-				if got, err := c.Query(t.Context(), "archive", "get", row); fmt.Sprint(got) != want {
-					t.Errorf("row %d: got %v, %v, want %s", row, got, err, want)
-				}
-			}
-			if s := must(c.Status(t.Context())); s.Nodes[0].Scratch == nil || s.Nodes[0].Scratch.ColdBytes == 0 {
-				t.Error("the state is not spilled again")
-			}
-		})
-	}
+		}
+		if s := must(c.Status(t.Context())); s.Nodes[0].Scratch == nil || s.Nodes[0].Scratch.ColdBytes == 0 {
+			t.Error("the state is not spilled again")
+		}
+	})
 }

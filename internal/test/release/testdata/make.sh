@@ -68,6 +68,9 @@ fi
 if [ "$machine" -ge 16 ]; then
 	. "$here/spilled.sh"
 fi
+if [ "$machine" -ge 17 ]; then
+	. "$here/held.sh"
+fi
 mkdir -p src/internal/test/release
 cp -r "$here" "$here/../replay_test.go" src/internal/test/release
 (cd src && go test ./internal/test/release -run "TestReplay/$1" -write-trace "$out/trace")

@@ -7,7 +7,7 @@ typed_till() {
 ---@alias Payment {kind: "cash", coins: integer[]}|{kind: "card", coins: number[]}
 ---@alias Sale {pay: Payment, $2}
 
----@class Till: syncsh.Object<Till>
+---@class Till: syncsh.Object<Till> -- syncsh: ignore idle-rule
 ---@field open table<integer, Sale>
 ---@field closed table<integer, {cents: number, pay: table}>
 local Till = object("till", {$1})
