@@ -13,7 +13,7 @@ func TestPick(t *testing.T) {
 		theirs Versions
 		want   int
 	}{
-		{"", Versions{11, 12}, 12}, // release 0.18
+		{"", Versions{12, 12}, 12}, // release 0.19
 		{"", Versions{4, Version + 1}, Version},
 		{"x", Versions{4, Version + 1}, Version + 1},
 		{"", Versions{4, 10}, 0},

@@ -29,7 +29,7 @@ func (c *Cursor) FilteredPages(path command.Path, page command.TablePage, filter
 		q.Omit = namesThatFit(omit)
 		q.Filter = filter()
 		q.Filter.Known = namesThatFit(q.Filter.Known)
-		if page, err = c.filteredPage(q); err != nil {
+		if page, err = c.Page(q); err != nil {
 			return err
 		}
 	}
@@ -43,19 +43,6 @@ func namesThatFit(names []string) (fitting []string) {
 		}
 	}
 	return fitting
-}
-
-// filteredPage is like Page, but does without the filter on a node of the last release, which rejects it.
-func (c *Cursor) filteredPage(q command.PageQuery) (command.TablePage, error) {
-	if len(q.Filter.Ranges) > 0 && !c.cannotFilter {
-		page, err := c.Page(q)
-		if failed, ok := errors.AsType[*command.Error](err); !ok || failed.Code != command.CodeBadArgument {
-			return page, err
-		}
-		c.cannotFilter = true
-	}
-	q.Filter = command.PageFilter{}
-	return c.Page(q)
 }
 
 // EachWithout is like Each, but the records may lack the fields that unwanted has returned after an earlier page.

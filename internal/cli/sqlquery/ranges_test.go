@@ -102,7 +102,7 @@ func TestRangesEqualTheFullCopy(t *testing.T) {
 			t.Errorf("%s received %d rows", text, p.received)
 		}
 	}
-	random := rand.New(rand.NewPCG(1, 2))
+	random := rand.New(rand.NewPCG(1+uint64(effort.FirstSeed()), 2))
 	pick := func(choices ...string) string { return choices[random.IntN(len(choices))] }
 	comparison := func() string {
 		column, value := pick("at", "at", "cents", `"null"`, "null", "tag", "_key"), pick("1", "50", "150.5", "$n * 3", "-1", "null")
@@ -130,22 +130,5 @@ func TestRangeKeepsItsNow(t *testing.T) {
 	now := int64(d.ranges[0].Most)
 	if want := fmt.Sprintf("select 1 from o.paid where at between (%d) and (%d) limit 1", now-180, now); d.Text != want || d.ranges[1].Least != float64(now-180) {
 		t.Errorf("got %q with %v, want %q", d.Text, d.ranges, want)
-	}
-}
-
-// A node of the last release knows no filter.
-func TestRangesDoWithoutTheNode(t *testing.T) {
-	p := &pager{fixture: newFixture(t, "o", payments)}
-	rejected := 0
-	p.change = func(q *command.PageQuery) error {
-		if len(q.Filter.Ranges) == 0 {
-			return nil
-		}
-		rejected++
-		return &command.Error{Code: command.CodeBadArgument, Message: "query kind 9 with 14 fields"}
-	}
-	p.check("select sum(cents) from o.paid where at > 190")
-	if rejected != 1 {
-		t.Errorf("the node got %d filters, want 1", rejected)
 	}
 }

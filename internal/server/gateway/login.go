@@ -3,7 +3,6 @@ package gateway
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"strings"
 
@@ -49,9 +48,6 @@ func CheckLogin(ctx context.Context, c *client.Client, login client.Config) erro
 
 func ownRights(ctx context.Context, c *client.Client) (access.Rights, error) {
 	result, err := c.Exec(ctx, wire.OpQuery, client.Linearizable, command.AppendPermissions(nil))
-	if code := client.CodeOf(err); code == client.CodeBadArgument || code == client.CodeDenied {
-		return nil, errors.Join(errors.New("the node doesn't report the login's permissions; upgrade the nodes before the gateway"), err)
-	}
 	if err != nil {
 		return nil, err
 	}

@@ -18,8 +18,8 @@ import (
 //   - A replicated call's parameter names can't be checked afterwards, so a call with named
 //     arguments reads the description first.
 //   - Result annotations are looked up at the call's index if they could affect the
-//     response. The node has applied them already, unless it runs the previous release, or
-//     they name a type of an unrelated script.
+//     response. The node has applied them already, unless they name a type of an unrelated
+//     script.
 
 // localMode returns the mode in which to read the local replica for a request in the given mode.
 //

@@ -68,7 +68,7 @@ func TestMirrorsHaveDeclaredForms(t *testing.T) {
 	}
 }
 
-// A Go client of the last release knows nothing of forms, and still reads and follows such tables.
+// A Go client of the last release reads and follows such tables.
 func TestReleasedClientWatchesDeclaredForms(t *testing.T) {
 	released := nodetest.LastRelease(t)
 	c := nodetest.NewCluster(t, 1, "--durability", "async")

@@ -12,6 +12,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/test/nodetest"
 	"github.com/syncsh/syncsh/luafsm"
+	"github.com/syncsh/syncsh/scripts"
 )
 
 // An oldApplication is the application in testdata/upgrade, which was written for the last release,
@@ -137,7 +138,14 @@ func (app *oldApplication) awaitUpgrade() {
 	c.CLI = ""
 	app.upgraded = true
 	c.Await("the new machine version", func() bool { return c.AwaitHealthy(3).Machine == luafsm.MachineVersion })
-	c.Await("the new ledger", func() bool { return app.ledgerVersion() > app.oldLedger })
+	c.Await("the new ledger", func() bool {
+		return strings.Contains(currentLedger(), fmt.Sprintf("version = %d,", app.ledgerVersion()))
+	})
+}
+
+func currentLedger() string {
+	script, _ := scripts.Get("ledger.lua")
+	return script.Source
 }
 
 // awaitUpload waits until the calls so far can be restored from the destination.

@@ -26,7 +26,7 @@ type step struct {
 	excuse string // why the application can't use the feature
 }
 
-var steps = slices.Concat(backupSteps, memorySteps, scriptSteps, builtInSteps, permissionSteps, importSteps, replicateSteps, clientSteps)
+var steps []step
 
 // An outcome is what a user sees of a command or a node.
 type outcome struct {

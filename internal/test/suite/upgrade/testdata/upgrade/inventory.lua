@@ -15,8 +15,3 @@ end
 for _, state in ipairs({"ready", "reserved", "delayed", "dead"}) do
   show(queue:details(state))
 end
-
--- What the steps of the changelog have stored.
-show({bank.rows, tips.rows, pins.rows, notes.rows, members.rows, people.rows, acme.orders, globex.orders})
-show(books:list())
-show(list:values())

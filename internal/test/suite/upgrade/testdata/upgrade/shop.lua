@@ -1,4 +1,4 @@
--- An application as it was written for 0.18, which the tests in upgradeapp_test.go upgrade.
+-- An application as it was written for 0.19, which the tests in upgradeapp_test.go upgrade.
 
 local attempts = require("attempts")
 
