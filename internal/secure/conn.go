@@ -65,6 +65,8 @@ func DialWith(conn net.Conn, c *Credentials, first []byte) (*Conn, error) {
 	t := tls.Client(conn, &tls.Config{
 		InsecureSkipVerify: true, // peers authenticate with key proofs, not certificates; see the package comment
 		MinVersion:         tls.VersionTLS13, NextProtos: []string{alpn}, DynamicRecordSizingDisabled: true,
+		// By default, each handshake would also generate a P-384 key, which no node picks. The X25519 key is part of the hybrid.
+		CurvePreferences: []tls.CurveID{tls.X25519MLKEM768, tls.X25519},
 	})
 	e, err := handshake(t)
 	if clear := (tls.RecordHeaderError{}); errors.As(err, &clear) {

@@ -3,7 +3,8 @@ package clienttest
 import (
 	"bufio"
 	"bytes"
-	"crypto/mlkem"
+	"crypto/tls"
+	"encoding/binary"
 	"io"
 	"math/rand/v2"
 	"net"
@@ -153,12 +154,15 @@ func forwardRequests(to io.Writer, from io.Reader, watches *atomic.Bool) {
 }
 
 // PeerMark, in a node's environment, lets a proxy tell the node's encrypted connections from those of
-// Go clients, which also come from loopback. Its TLS hello then lacks the large post-quantum key.
-const PeerMark = "GODEBUG=tlsmlkem=0"
+// Go clients, which also come from loopback. Without AES instructions, its TLS hello lists ChaCha20 first.
+const PeerMark = "GODEBUG=cpu.aes=off"
 
 func hasPeerMark(requests *bufio.Reader) bool {
-	header, err := requests.Peek(5) // of a TLS record: its type, version and length
-	return err == nil && int(header[3])<<8|int(header[4]) < mlkem.EncapsulationKeySize768
+	// The first cipher suite follows the headers of the record and the handshake, the version, the random bytes,
+	// the session id with its length, and the length of the list.
+	const firstSuite = 5 + 4 + 2 + 32 + 1 + 32 + 2
+	hello, err := requests.Peek(firstSuite + 2)
+	return err == nil && binary.BigEndian.Uint16(hello[firstSuite:]) == tls.TLS_CHACHA20_POLY1305_SHA256
 }
 
 // A peerWriter blocks while its proxy's node is isolated.
