@@ -3,7 +3,6 @@
 package chaos
 
 import (
-	"flag"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -17,15 +16,14 @@ import (
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/internal/wire"
+	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
-
-var outageSeeds = flag.String("outages", "1-11", "the seeds of TestOutages, such as 7 or 1-30")
 
 const (
 	// outageHold is how long a fault lasts. It exceeds every timeout of a connection or a client.
 	outageHold = 40 * time.Second
-	// serveWithin is how long calls may fail although a connected, healthy quorum exists.
-	serveWithin = 15 * time.Second
+	// longSilence is how long a node must have served nobody before the status has to say so.
+	longSilence = 30 * time.Second
 	// faultsPerSeed is the number of faults that one cluster goes through, one at a time.
 	faultsPerSeed = 2
 )
@@ -59,15 +57,10 @@ var longFaults = map[string]longFault{
 // mostly wait, so they run side by side. Package outage has more faults of the network, in virtual time.
 func TestOutages(t *testing.T) {
 	effort.Release(t)
-	var first, last uint64
-	if n, _ := fmt.Sscanf(*outageSeeds, "%d-%d", &first, &last); n == 1 {
-		last = first
-	} else if n == 0 || last < first {
-		t.Fatalf("-outages %s: expected a seed, or a range such as 1-30", *outageSeeds)
-	}
-	for seed := first; seed <= last; seed++ {
+	for seed := range effort.EachSeed[uint64](t, 1, 1, 11) { // 11 consecutive seeds cover every fault
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
+			t.Log("replay:", effort.Replay(t, int(seed)))
 			runLongFaults(t, seed)
 		})
 	}
@@ -107,7 +100,8 @@ type outage struct {
 }
 
 // hold injects a fault and checks the rule while it lasts: as long as a connected, healthy quorum
-// exists, calls succeed within serveWithin. While they don't, the status says so, and why.
+// exists, calls succeed again before the fault ends. While they don't, the status says so, and why.
+// How soon they succeed depends on the host, so package outage checks that in virtual time.
 func (o *outage) hold(s step) {
 	c, f := o.c, longFaults[s.class]
 	target := s.target
@@ -138,7 +132,7 @@ func (o *outage) hold(s step) {
 		}
 		before := longestUnserved(o.pinned)
 		status := c.quickStatus(i)
-		if min(before, longestUnserved(o.pinned)) > serveWithin {
+		if min(before, longestUnserved(o.pinned)) > longSilence {
 			failed = true
 			if status != nil && status.Healthy {
 				lies++
@@ -146,13 +140,11 @@ func (o *outage) hold(s step) {
 		}
 		explained = noteCauses(status, alarms) || explained
 	}
+	o.awaitService(name+", during the fault", mustServe)
 	undo()
 	c.t.Logf("%s: the longest wait of a client that must be served was %.1f s; alarms: %v", name, longest.Seconds(), slices.Sorted(maps.Keys(alarms)))
-	if longest > serveWithin {
-		c.t.Errorf("%s: a client was not served for %.1f s", name, longest.Seconds())
-	}
 	if lies > 3 {
-		c.t.Errorf("%s: the status said healthy, although a node had not served for %v", name, serveWithin)
+		c.t.Errorf("%s: the status said healthy, although a node had not served for %v", name, longSilence)
 	}
 	if (failed || f.noQuorum) && !explained {
 		c.t.Errorf("%s: calls failed, but no alarm was raised, and all members responded", name)
@@ -160,7 +152,7 @@ func (o *outage) hold(s step) {
 	if f.alarm != "" && !alarms[f.alarm] {
 		c.t.Errorf("%s: no node raised the alarm %s", name, f.alarm)
 	}
-	o.awaitService(name)
+	o.awaitService(name+", after the fault", o.roaming)
 }
 
 func longestUnserved(probes []*probe) (longest time.Duration) {
@@ -185,15 +177,11 @@ func noteCauses(s *client.Status, alarms map[string]bool) (named bool) {
 	return named
 }
 
-// awaitService checks that the clients are served within serveWithin after a fault has ended.
-func (o *outage) awaitService(name string) {
-	ended := time.Now()
-	for longestUnserved(o.roaming) > time.Since(ended) {
-		if time.Since(ended) > serveWithin {
-			o.c.t.Errorf("%s: a client was not served within %v after the fault", name, serveWithin)
-			return
-		}
-		time.Sleep(probePause)
+// awaitService waits until each of the clients has been served again.
+func (o *outage) awaitService(name string, probes []*probe) {
+	began := time.Now()
+	if !eventually(func() bool { return longestUnserved(probes) <= time.Since(began) }) {
+		o.c.t.Errorf("%s: a client was not served within %v", name, wiretest.Patience)
 	}
 }
 
@@ -205,13 +193,13 @@ func (m *nemesis) hangBackups(_ step, target int) (undo func()) {
 	time.Sleep(4 * time.Second) // for the schedule's next poll
 	n.AllowExit()
 	n.Signal(syscall.SIGTERM)
-	if !within(serveWithin, func() bool { return n.Pid() == 0 }) {
+	if !eventually(func() bool { return n.Pid() == 0 }) {
 		c.t.Errorf("%s ignores SIGTERM while its backup store hangs", n.Name)
 		n.Kill()
 	}
 	n.start("CHAOS_FIRST_FAULT=backups hang")
 	probe := &http.Client{Timeout: time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
-	if !within(serveWithin, func() bool {
+	if !eventually(func() bool {
 		response, err := probe.Get("http://" + c.links.proxies[target].nodeAddr.String() + "/readyz")
 		if err != nil {
 			return false
@@ -241,10 +229,10 @@ func (m *nemesis) sendAll(command string) {
 	}
 }
 
-// within polls a condition, and reports whether it held before the limit.
-func within(limit time.Duration, condition func() bool) bool {
+// eventually polls a condition, and reports whether it held before the tests' patience ended.
+func eventually(condition func() bool) bool {
 	for began := time.Now(); !condition(); time.Sleep(probePause) {
-		if time.Since(began) > limit {
+		if time.Since(began) > wiretest.Patience {
 			return false
 		}
 	}

@@ -7,13 +7,16 @@
 // A test runs in every tier unless it says otherwise. make test must be quick, and the same on every
 // host, so:
 //
-//   - A test with many seeds, cases or records takes their number from [Pick] or [Sample]. Each
+//   - A test with many cases or records takes their number from [Pick] or [Sample]. Each
 //     tier runs a subset of the next.
+//   - A random test takes its seeds from [EachSeed], so that make soak can give it fresh ones. Its
+//     release tier should cost at most a fifth of a cold make build.
 //   - A test that waits uses virtual time: see testing/synctest.
 //   - A test that still takes over a fifth of a second begins with [Long], unless it is one of
 //     the few that cover its package's main job.
 //   - A test that needs a tool besides Go and the shell, or that is too slow for the race detector,
 //     begins with [Integration].
+//   - A test that is too expensive for every run of CI begins with [Rotate] or [Release].
 //
 // The tests of real processes, in internal/test/suite and internal/test/chaos, get their lowest tier from their
 // package: see [IntegrationPackage] and [ReleasePackage].
@@ -22,13 +25,17 @@ package effort
 import (
 	"flag"
 	"fmt"
+	"hash/crc32"
 	"os"
-	"strconv"
 	"strings"
 	"testing"
 )
 
-const tierVariable = "TEST_TIER"
+const (
+	tierVariable = "TEST_TIER"
+	// rotationVariable numbers the commit. It is set only while make runs a step with all its tests.
+	rotationVariable = "TEST_ROTATION"
+)
 
 // Pick returns the argument for the current tier. Call it while a test runs: Go's test cache doesn't
 // notice that the initializer of a global variable depends on the tier.
@@ -43,19 +50,6 @@ func Pick[T any](quick, integration, release T) T {
 	default:
 		panic(fmt.Sprintf("%s=%s: expected quick, integration or release", tierVariable, tier))
 	}
-}
-
-// Seeds is like [Pick] for a number of seeds, but the variable SEEDS overrides it.
-func Seeds(quick, integration, release int) int {
-	text := os.Getenv("SEEDS")
-	if text == "" {
-		return Pick(quick, integration, release)
-	}
-	n, err := strconv.Atoi(text)
-	if err != nil || n < 1 { // a test would pass without testing anything
-		panic(fmt.Sprintf("SEEDS=%s: expected a positive number", text))
-	}
-	return n
 }
 
 // Quick reports whether the current tier is that of make test.
@@ -87,6 +81,19 @@ func Release(t testing.TB) {
 	t.Helper()
 	if Pick(true, true, false) {
 		t.Skip("run by make release-check, or with TEST_TIER=release")
+	}
+}
+
+// Rotate lets make integration run a test for one commit in every n. Other tiers always run the test, and so
+// does make integration with RUN.
+func Rotate(t testing.TB, n int) {
+	t.Helper()
+	if !Pick(false, true, false) || os.Getenv(rotationVariable) == "" {
+		return
+	}
+	turn := int(crc32.ChecksumIEEE([]byte(t.Name())) % uint32(n))
+	if numberIn(rotationVariable, 0)%n != turn {
+		t.Skip("run by make integration for another commit, and by make release-check")
 	}
 }
 

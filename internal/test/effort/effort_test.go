@@ -111,12 +111,29 @@ func TestLowestTierOfAPackage(t *testing.T) {
 	}
 }
 
-func TestSeedsOverrideTheTier(t *testing.T) {
-	t.Setenv(tierVariable, "integration")
-	for seeds, want := range map[string]int{"": 2, "7": 7} {
-		t.Setenv("SEEDS", seeds)
-		if got := Seeds(1, 2, 3); got != want {
-			t.Errorf("SEEDS=%s: got %d, want %d", seeds, got, want)
+// CI runs a rotating test for one of three consecutive commits. The release check always runs it.
+func TestRotation(t *testing.T) {
+	for _, c := range []struct {
+		tier    string
+		commits []string
+		runs    int
+	}{
+		{"integration", []string{"7", "8", "9"}, 1},
+		{"integration", []string{""}, 1},
+		{"release", []string{"7", "8", "9"}, 3},
+	} {
+		t.Setenv(tierVariable, c.tier)
+		runs := 0
+		for _, commit := range c.commits {
+			t.Setenv(rotationVariable, commit)
+			test := &skipRecorder{TB: t}
+			Rotate(test, 3)
+			if !test.skipped {
+				runs++
+			}
+		}
+		if runs != c.runs {
+			t.Errorf("%+v: the test ran %d times", c, runs)
 		}
 	}
 }
