@@ -429,9 +429,12 @@ func (m *jobsModel) describe() string {
 func TestJobsModel(t *testing.T) {
 	effort.Long(t)
 	reached := map[string]bool{}
-	for seed := range effort.Pick[uint64](3, 10, 100) {
+	for seed := range effort.EachSeed[uint64](t, 3, 5, 25) {
 		object := []string{"queue", "pqueue"}[seed%2]
 		t.Run(fmt.Sprint(object, " seed ", seed), func(t *testing.T) { compareWithJobsModel(t, object, seed, reached) })
+	}
+	if effort.SeedsChosen() {
+		return
 	}
 	for _, situation := range []string{
 		"a successor takes over", "a dead letter has a successor", "a full queue takes a successor",

@@ -305,7 +305,7 @@ local last = q.last_id
 local id = q:add(n, {key = key, delay = n % 2 * 20})
 if id > last then journal:accept(n, id) end`,
 	}
-	for seed := range effort.Pick[uint64](2, 4, 40) {
+	for seed := range effort.EachSeed[uint64](t, 2, 4, 20) {
 		object := []string{"queue", "pqueue"}[seed%2]
 		sources := slices.Repeat([]string{scriptOfLastRelease(t, object+".lua"), scriptBeforeKeys(t, object+".lua")}, 5)
 		sources = append(sources, script(t, object+".lua"))

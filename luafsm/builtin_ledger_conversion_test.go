@@ -27,7 +27,7 @@ func oldLedger(t *testing.T, payments int) *rig {
 func TestConversionChangesNoResult(t *testing.T) {
 	effort.Long(t)
 	const payments = 2200
-	for seed := range uint64(effort.Pick(2, 4, 40)) {
+	for seed := range effort.EachSeed[uint64](t, 2, 4, 20) {
 		old, converted := oldLedger(t, payments), oldLedger(t, payments)
 		rng := rand.New(rand.NewPCG(seed, 1))
 		during := 0

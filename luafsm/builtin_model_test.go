@@ -28,7 +28,7 @@ type modelCall struct {
 // result. The state machine is periodically restored from a snapshot. At the end, the test lets all
 // deadlines pass and checks that no timer remains.
 func compareWithModel(t *testing.T, object string, newModel func(*rand.Rand, *rig) func() modelCall) {
-	for seed := range effort.Pick[int64](2, 4, 6) {
+	for seed := range effort.EachSeed[int64](t, 2, 4, 6) {
 		r, rng := newRig(t), rand.New(rand.NewSource(seed))
 		source := script(t, object+".lua")
 		// The list object removes its first item differently once it holds more than shift_most

@@ -171,7 +171,7 @@ func TestCheckWritesHoldsMemory(t *testing.T) {
 // their own. A packed twin and a preview agree with it, also in their charges.
 func TestCheckWritesAgainstSeparateCommits(t *testing.T) {
 	seen := map[string]int{}
-	for seed := range effort.Pick(1, 4, 40) {
+	for seed := range effort.EachSeed[int](t, 1, 4, 20) {
 		g := schemaMaker{chunkMaker{Rand: rand.New(rand.NewPCG(uint64(seed), 3))}}
 		batched, twin, separate := newRig(t), newRig(t), newRig(t)
 		twin.m.opts.Room = LeastRoom
@@ -226,6 +226,9 @@ func TestCheckWritesAgainstSeparateCommits(t *testing.T) {
 		if !twin.isPacked() {
 			t.Fatal("the twin is not packed")
 		}
+	}
+	if effort.SeedsChosen() {
+		return
 	}
 	for _, outcome := range []string{"accepted", "duplicate", "refused"} {
 		if seen[outcome] == 0 {

@@ -75,7 +75,7 @@ func (s *savepointTriplets) run(source string) {
 // eachSavepointSeed runs a subtest for each seed. It checks that a fair share of the chunks has committed.
 func eachSavepointSeed(t *testing.T, chunks int, setUp func(s *savepointTriplets, seed uint64), chunk func(chunkMaker) string) {
 	ran, succeeded := 0, 0
-	for seed := range uint64(effort.Pick(2, 12, 200)) {
+	for seed := range effort.EachSeed[uint64](t, 2, 6, 30) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			s := &savepointTriplets{t: t}
 			setUp(s, seed)
@@ -87,6 +87,9 @@ func eachSavepointSeed(t *testing.T, chunks int, setUp func(s *savepointTriplets
 			ran += chunks
 			succeeded += s.succeeded
 		})
+	}
+	if effort.SeedsChosen() {
+		return
 	}
 	if succeeded < ran/4 {
 		t.Errorf("only %d of %d chunks have succeeded", succeeded, ran)

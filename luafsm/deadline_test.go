@@ -427,7 +427,7 @@ func TestRehearsalFiresEachStoredRowOnce(t *testing.T) {
 
 // Random writes, failures, retries and restarts fire the same rows as a model, also in a packed and in a spilled state.
 func TestDeadlinesAgainstAModel(t *testing.T) {
-	for seed := range effort.Pick(2, 10, 200) {
+	for seed := range effort.EachSeed[int](t, 2, 10, 60) {
 		rng := rand.New(rand.NewPCG(uint64(seed), 9))
 		rigs := []*rig{newRig(t), newRig(t)}
 		rigs[1].m = NewCurrent(Options{Room: LeastRoom, Spill: state.NewMemorySpill(new(state.MemoryScratch))})

@@ -113,7 +113,7 @@ func TestHostileScripts(t *testing.T) {
 				if got.Code == command.CodeOK {
 					return
 				}
-				twin := newRig(t)
+				twin := newCompilingRig(t)
 				if deployed {
 					twin.mustDeploy("t.lua", scriptWithBody(c.body))
 					twin.call("t", "nothing")
@@ -157,7 +157,7 @@ var timeIsBounded = flag.Bool("timed", false, "bound the processor time of hosti
 // function uses more steps, memory or CPU time than the constants above allow.
 func checkCostBounded(t *testing.T, run func(r *rig)) {
 	t.Helper()
-	r := newRig(t)
+	r := newCompilingRig(t)
 	bytes := allocatedBytes(func() { run(r) })
 	if steps := r.m.Charged().Steps; steps > hostileStepsMax {
 		t.Errorf("%d steps were charged", steps)
@@ -170,7 +170,7 @@ func checkCostBounded(t *testing.T, run func(r *rig)) {
 	}
 	// Time the infinite loop again for each attempt, because the speed of a shared host varies.
 	for range hostileAttempts {
-		loop, r := newRig(t), newRig(t)
+		loop, r := newCompilingRig(t), newCompilingRig(t)
 		loop.mustDeploy("t.lua", scriptWithBody("while true do end"))
 		endless, took := measureCPUTime(func() { loop.call("t", "run") }), measureCPUTime(func() { run(r) })
 		t.Logf("%.1f times an endless loop: %v", float64(took)/float64(endless), took)

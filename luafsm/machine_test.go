@@ -28,14 +28,24 @@ var (
 	spilled = flag.Bool("spilled", false, "like -packed, and make them spill all that they can")
 )
 
+// sharedMemo spares the tests from compiling the same scripts again and again.
+var sharedMemo = new(Memo)
+
 func testOptions() Options {
 	switch {
 	case *spilled:
-		return Options{Room: LeastRoom, Spill: state.NewMemorySpill(new(state.MemoryScratch))}
+		return Options{Memo: sharedMemo, Room: LeastRoom, Spill: state.NewMemorySpill(new(state.MemoryScratch))}
 	case *packed:
-		return Options{Room: LeastRoom}
+		return Options{Memo: sharedMemo, Room: LeastRoom}
 	}
-	return Options{}
+	return Options{Memo: sharedMemo}
+}
+
+// newCompilingRig is like newRig, for a test that measures the time or memory of compiling.
+func newCompilingRig(t testing.TB) *rig {
+	r := newRig(t)
+	r.m.opts.Memo = nil
+	return r
 }
 
 // forcesPacking reports whether a flag makes the machines of the tests pack.

@@ -30,7 +30,7 @@ func largeScript(n int) string {
 // Scripts are compiled only when they are deployed or restored. They are not recompiled after a
 // stack overflow, for the deploy of another script, or for a new Querier.
 func TestScriptsAreCompiledOnce(t *testing.T) {
-	r := newRig(t)
+	r := newCompilingRig(t)
 	r.mustDeploy("t.lua", codeScript)
 	proto := func(p *program) any { return p.defs["t"].methods["run"].fn.Proto }
 	was := proto(r.m.prog)
@@ -59,7 +59,7 @@ func TestScriptsAreCompiledOnce(t *testing.T) {
 func TestOverflowIsCheap(t *testing.T) {
 	effort.Long(t)
 	allocsPerOverflow := func(extraScripts int) uint64 {
-		r := newRig(t)
+		r := newCompilingRig(t)
 		r.mustDeploy("t.lua", codeScript)
 		for i := range extraScripts {
 			r.mustDeploy(fmt.Sprintf("l%d.lua", i), largeScript(500))
@@ -79,7 +79,7 @@ func TestOverflowIsCheap(t *testing.T) {
 // A Lua stack overflow must have no lasting effect. Afterwards, the state machine gives the same
 // results, charges and digests as a copy that was restored from a snapshot.
 func TestOverflowLeavesNoTrace(t *testing.T) {
-	r := newRig(t)
+	r := newCompilingRig(t)
 	r.mustDeploy("t.lua", codeScript)
 	r.expect("run", show(r.call("t", "run", 5)), "13 3 3 xxx")
 	r.call("t", "deep")
@@ -93,7 +93,7 @@ func TestOverflowLeavesNoTrace(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	other := newRig(t)
+	other := newCompilingRig(t)
 	other.m, other.clock = m, r.clock
 	charged := func(r *rig, method string) string {
 		before := r.m.Charged()
@@ -111,7 +111,7 @@ func TestOverflowLeavesNoTrace(t *testing.T) {
 // compile an unlimited amount of code. The total size of all deployed scripts is limited as well.
 func TestDeployIsCharged(t *testing.T) {
 	effort.Long(t)
-	r := newRig(t)
+	r := newCompilingRig(t)
 	deploy := func(name, source string) (steps uint64) {
 		before := r.m.Charged().Steps
 		r.mustDeploy(name, source)

@@ -14,10 +14,10 @@ import (
 // However the scripts have come to be deployed, they share the same types and have the same size.
 func TestSharingDoesNotDependOnHistory(t *testing.T) {
 	module, users := linkedClasses(10, ""), usersOfClasses(0, 4, 10)
-	atOnce := newRig(t)
+	atOnce := newCompilingRig(t)
 	atOnce.mustApply(deployOf(append(users[:3:3], module)...))
 
-	r := newRig(t)
+	r := newCompilingRig(t)
 	r.mustApply(deployOf(linkedClasses(10, "---@field old? string\n"), users[3], users[2]))
 	r.mustApply(deployOf(module, users[1]))
 	r.mustApply(deployOf(users[0]))
@@ -44,7 +44,7 @@ func TestSharingDoesNotDependOnHistory(t *testing.T) {
 
 // Classes with the same text differ if a name in them means something else, however far away that is.
 func TestEqualClassesKeepTheirMeaning(t *testing.T) {
-	r := newRig(t)
+	r := newCompilingRig(t)
 	for name, id := range map[string]string{"texts": "string", "numbers": "integer"} {
 		r.mustDeploy(name+".lua", fmt.Sprintf(`---@alias Id %s
 
@@ -88,7 +88,7 @@ func TestUnchangedClassIsNotCompared(t *testing.T) {
 		return deployOf(command.Script{Name: "x.lua", Source: inheritingClasses(20) +
 			fmt.Sprintf("local X = object('x', {schema = 'X'}) function X.query:v() return %d end", n)})
 	}
-	r := newRig(t)
+	r := newCompilingRig(t)
 	r.mustApply(script(1))
 	first := r.m.Charged().Steps
 	r.mustApply(script(2))
@@ -108,7 +108,7 @@ func allocated(f func()) uint64 {
 
 // A type whose description would take 720 MB is refused before that has been built.
 func TestLongLiteralIsRefusedEarly(t *testing.T) {
-	r := newRig(t)
+	r := newCompilingRig(t)
 	deploy := deployOf(command.Script{Name: "x.lua", Source: longLiteral(200_000) + "object('x', {schema = 'X'})"})
 	if bytes := allocated(func() { r.mustRefuse(deploy, "instruction limit reached") }); bytes > 500e6 {
 		t.Errorf("the deploy allocated %d bytes", bytes)
@@ -117,7 +117,7 @@ func TestLongLiteralIsRefusedEarly(t *testing.T) {
 
 // A dry run finds no change in the parameters and results of many scripts whose classes all reach each other.
 func TestLinkedClassesAreUnchanged(t *testing.T) {
-	r := newRig(t)
+	r := newCompilingRig(t)
 	r.mustApply(deployOf(append(usersOfClasses(0, 3, 120), linkedClasses(120, ""))...))
 	module := linkedClasses(120, "")
 	module.Source += "-- a remark\n"
@@ -128,7 +128,7 @@ func TestLinkedClassesAreUnchanged(t *testing.T) {
 
 // The types of results are read after the deploy. Scripts share them, and they stay within code_bytes.
 func TestTypesOfResultsAreBounded(t *testing.T) {
-	r := newRig(t)
+	r := newCompilingRig(t)
 	r.mustDeploy("types.lua", inheritingClasses(10)+"return {}")
 	const scripts = 8
 	deploy := func(header string) {

@@ -148,7 +148,7 @@ function Demo:here() end
 // predicted.
 func TestExplainMatchesTheCall(t *testing.T) {
 	effort.Long(t)
-	firstSeed, n := programRange(t)
+	firstSeed, n := programRange()
 	changed, failed := 0, 0
 	for seed := firstSeed; seed < firstSeed+n/5; seed++ {
 		p := generate(uint64(seed))

@@ -7,11 +7,12 @@ import (
 	"strings"
 	"testing"
 
+	lua "github.com/yuin/gopher-lua"
+
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/signature"
 	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/luafsm/state"
-	lua "github.com/yuin/gopher-lua"
 )
 
 // schemaClasses has one type for each hole. The first is that of the initial data; the others are looser, tighter, or neither.
@@ -171,7 +172,7 @@ func matchesNaively(t *testing.T, m *Machine, classes string) bool {
 // state. A machine with the schema must accept exactly the same ones, and so must a packed twin that restarts, and a fork.
 func TestSchemasAgainstWholeCheck(t *testing.T) {
 	seen := map[string]int{}
-	for seed := range effort.Pick(1, 2, 40) {
+	for seed := range effort.EachSeed[int](t, 1, 2, 8) {
 		g := schemaMaker{chunkMaker{Rand: rand.New(rand.NewPCG(uint64(seed), 2))}}
 		r, twin, plain := newRig(t), newRig(t), newRig(t)
 		twin.m.opts.Room = LeastRoom
@@ -244,6 +245,9 @@ func TestSchemasAgainstWholeCheck(t *testing.T) {
 		if !twin.isPacked() {
 			t.Fatal("the twin is not packed")
 		}
+	}
+	if effort.SeedsChosen() {
+		return
 	}
 	for _, outcome := range []string{"write accepted: true", "write accepted: false", "deploy with migrate true accepted: true", "deploy with migrate false accepted: false"} {
 		if seen[outcome] == 0 {

@@ -2,7 +2,6 @@ package persist
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"math/rand"
 	"slices"
@@ -12,8 +11,6 @@ import (
 	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/raft"
 )
-
-var crashSeed = flag.Int64("crash.seed", 0, "run TestCrash with this seed only")
 
 // model records the expected state of the log after each call to Dir.Append. Recovery after a crash
 // must return one of those states.
@@ -69,7 +66,6 @@ func (m *model) current() modelState { return m.states[len(m.states)-1] }
 // data directory, simulates a crash, and checks what is recovered.
 type crashRun struct {
 	t     *testing.T
-	seed  int64
 	r     *rand.Rand
 	fs    *MemFS
 	opt   Options
@@ -79,31 +75,21 @@ type crashRun struct {
 	// minNextTerm is the lowest term allowed for the next entry. It is raised when a truncation or
 	// a crash removes entries, because Raft never writes two different entries with the same index
 	// and term.
-	minNextTerm  raft.Term
-	coverage     map[string]int
-	reproCommand string // the command that reproduces this run
+	minNextTerm raft.Term
+	coverage    map[string]int
+	where       string // names the run in a failure
 }
 
 // TestCrash runs random operations with power failures and full disks. Recovery must find
 // everything that was acknowledged, and nothing that was never written (scenarios 49, 53, 54, 55
 // and 76 in raft/testdata/README.md).
 func TestCrash(t *testing.T) {
-	seeds := int64(400)
-	if effort.Quick() {
-		seeds = 60
-	}
 	coverage := map[string]int{}
-	for seed := int64(1); seed <= seeds; seed++ {
-		if *crashSeed != 0 {
-			seed = *crashSeed
-		}
+	for seed := range effort.EachSeed[int64](t, 60, 400, 2000) {
 		run(t, seed, coverage)
-		if *crashSeed != 0 || t.Failed() {
-			break
-		}
 	}
 	t.Log(coverage)
-	if *crashSeed != 0 {
+	if effort.SeedsChosen() {
 		return
 	}
 	// Check the test's coverage: each of these situations must have occurred for at least one seed.
@@ -116,8 +102,8 @@ func TestCrash(t *testing.T) {
 }
 
 func run(t *testing.T, seed int64, seen map[string]int) {
-	c := &crashRun{t: t, seed: seed, highestTerm: 1, r: rand.New(rand.NewSource(seed)), fs: NewMemFS(), coverage: seen,
-		reproCommand: fmt.Sprintf("TestCrash -crash.seed %d", seed)}
+	c := &crashRun{t: t, highestTerm: 1, r: rand.New(rand.NewSource(seed)), fs: NewMemFS(), coverage: seen,
+		where: fmt.Sprint("seed ", seed)}
 	c.opt = Options{FS: c.fs, SegmentBytes: 4096, Sync: seed%4 != 0}
 	if seed%3 == 0 {
 		c.opt.History = History{Bytes: 100_000}
@@ -150,7 +136,7 @@ func run(t *testing.T, seed int64, seen map[string]int) {
 
 func (c *crashRun) fail(format string, args ...any) {
 	c.t.Helper()
-	c.t.Errorf("seed %d (%s go test ./persist -run %s): %s", c.seed, effort.Setting(), c.reproCommand, fmt.Sprintf(format, args...))
+	c.t.Errorf("%s: %s", c.where, fmt.Sprintf(format, args...))
 }
 
 // recover reopens the data directory after a crash, without injecting faults, and checks the

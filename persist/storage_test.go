@@ -222,8 +222,8 @@ func TestStoragePrefixes(t *testing.T) {
 // number of file operations that the workload attempted. The crash loses none, some or all of the
 // unsynced data, depending on lossMode. If it loses some, lossSeed varies which data that is.
 func runCrashAtOperation(t *testing.T, seed int64, failAt, lossMode int, lossSeed int64) int {
-	c := &crashRun{t: t, seed: seed, highestTerm: 1, r: rand.New(rand.NewSource(seed)), fs: NewMemFS(), coverage: map[string]int{},
-		reproCommand: fmt.Sprintf("TestStoragePrefixes with TEST_TIER=release, stopped at operation %d, loss %d, torn %d", failAt, lossMode, lossSeed)}
+	c := &crashRun{t: t, highestTerm: 1, r: rand.New(rand.NewSource(seed)), fs: NewMemFS(), coverage: map[string]int{},
+		where: fmt.Sprintf("seed %d with TEST_TIER=release, stopped at operation %d, loss %d, torn %d", seed, failAt, lossMode, lossSeed)}
 	c.opt = Options{FS: c.fs, SegmentBytes: 4096, Sync: true}
 	c.model = model{states: []modelState{{}}}
 	r := rand.New(rand.NewSource(seed<<32 + int64(failAt)<<8 + lossSeed))

@@ -17,15 +17,11 @@ import (
 // or use unbounded memory.
 func TestHostileMember(t *testing.T) {
 	effort.Long(t)
-	first, n := uint64(1), 10**seedsFlag
-	if *seedFlag != 0 {
-		first, n = *seedFlag, 1
-	}
 	kinds, committed := map[AlarmKind]int{}, 0
-	for seed := first; seed < first+uint64(n); seed++ {
+	for seed := range effort.EachSeed[uint64](t, 2000, 2000, 10_000) {
 		h := &hostileCluster{rng: rand.New(rand.NewPCG(seed, 3)), alarms: kinds}
 		if err := h.run(); err != nil {
-			t.Fatalf("seed %d: %v\nreplay: go test ./raft -run TestHostileMember -seed %d", seed, err, seed)
+			t.Fatalf("seed %d: %v", seed, err)
 		}
 		for _, v := range h.victims {
 			committed += len(v.committed)
@@ -33,7 +29,7 @@ func TestHostileMember(t *testing.T) {
 	}
 	t.Log(kinds, committed, "entries committed")
 	for _, k := range []AlarmKind{AlarmSecondLeader, AlarmLog, AlarmSnapshot, AlarmMessage} {
-		if kinds[k] == 0 && n >= 100 {
+		if kinds[k] == 0 && !effort.SeedsChosen() {
 			t.Errorf("no alarm %s", k)
 		}
 	}

@@ -26,22 +26,18 @@ const (
 
 func TestLeases(t *testing.T) {
 	effort.Long(t)
-	first, n := uint64(1), max(*seedsFlag/effort.Pick(20, 4, 4), 1)
-	if *seedFlag != 0 {
-		first, n = *seedFlag, 1
-	}
 	total := map[string]int{}
-	for seed := first; seed < first+uint64(n); seed++ {
+	for seed := range effort.EachSeed[uint64](t, 10, 50, 200) {
 		w := newWorld(seed)
 		if err := w.runLeases(); err != nil {
-			t.Fatalf("seed %d: %v\nreplay: go test ./raft -run TestLeases -seed %d\n%s", seed, err, seed, strings.Join(w.eventLog, "\n"))
+			t.Fatalf("seed %d: %v\n%s", seed, err, strings.Join(w.eventLog, "\n"))
 		}
 		for k, v := range w.eventCounts {
 			total[k] += v
 		}
 	}
 	t.Log(total)
-	if n < 20 {
+	if effort.SeedsChosen() || effort.Quick() {
 		return
 	}
 	for _, k := range []string{"lease", "no lease", "asleep", "depose", "handed over", "read", "joint"} {

@@ -3,13 +3,14 @@ package raft
 import (
 	"encoding/binary"
 	"errors"
-	"flag"
 	"fmt"
 	"hash/fnv"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/syncsh/syncsh/internal/test/effort"
 )
 
 // A seeded simulation runs all members on one goroutine. The network drops, duplicates and reorders
@@ -17,28 +18,19 @@ import (
 // safety properties are checked after every event, and the members must converge once the faults
 // stop.
 
-var (
-	seedFlag  = flag.Uint64("seed", 0, "run this seed of the random world only")
-	seedsFlag = flag.Int("seeds", 200, "how many seeds of the random world")
-)
-
 func TestRandomWorlds(t *testing.T) {
-	first, n := uint64(1), *seedsFlag
-	if *seedFlag != 0 {
-		first, n = *seedFlag, 1
-	}
 	total := map[string]int{}
-	for seed := first; seed < first+uint64(n); seed++ {
+	for seed := range effort.EachSeed[uint64](t, 200, 200, 1000) {
 		w := newWorld(seed)
 		if err := w.run(1500); err != nil {
-			t.Fatalf("seed %d: %v\nreplay: go test ./raft -run TestRandomWorlds -seed %d\n%s", seed, err, seed, strings.Join(w.eventLog, "\n"))
+			t.Fatalf("seed %d: %v\n%s", seed, err, strings.Join(w.eventLog, "\n"))
 		}
 		for k, v := range w.eventCounts {
 			total[k] += v
 		}
 	}
 	t.Log(total)
-	if n < 100 {
+	if effort.SeedsChosen() {
 		return
 	}
 	for _, k := range []string{"elected", "truncated", "installed", "reset", "restarted", "read", "lost read", "transfer",

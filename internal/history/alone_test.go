@@ -150,8 +150,8 @@ func failuresOf(t *testing.T, p *Past, scripts ...command.Script) (failures []st
 // on each other. With a crash in one file, it fails whenever that file shows the crash alone.
 func TestDirectoryFailsWheneverAFileCrashesAlone(t *testing.T) {
 	effort.Long(t)
-	seeds, crashes := effort.Pick(25, 60, 120), 0
-	for seed := range uint64(seeds) {
+	seeds, crashes := effort.Seeds(25, 60, 120), 0
+	for seed := range effort.EachSeed[uint64](t, seeds, seeds, seeds) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		fs := persist.NewMemFS()
 		g := generateHistory(newFakeNode(t, "n1", fs), random)

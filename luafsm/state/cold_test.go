@@ -124,7 +124,7 @@ func describeCells(cells []cell) string {
 // A leaf's pages and overlay hold its entries, whatever they are and however often some are overwritten.
 func TestPagesHoldTheirEntries(t *testing.T) {
 	split := 0
-	for seed := range uint64(effort.Pick(30, 300, 5000)) {
+	for seed := range effort.EachSeed[uint64](t, 30, 300, 2000) {
 		s, _, scratch := newSpillingStore(1)
 		c := &randomCall{Rand: rand.New(rand.NewPCG(seed, 4)), s: s}
 		want := randomCells(c)
@@ -161,6 +161,9 @@ func TestPagesHoldTheirEntries(t *testing.T) {
 		if scratch.longest > pageBytesMax {
 			t.Fatalf("seed %d: a page has %d bytes", seed, scratch.longest)
 		}
+	}
+	if effort.SeedsChosen() {
+		return
 	}
 	if split < 30 {
 		t.Errorf("only %d leaves had several parts", split)

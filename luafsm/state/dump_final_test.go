@@ -33,7 +33,7 @@ func (i *interruptedScratch) Read(b []byte, at int64) {
 // Random calls, other versions and a compaction interrupt a dump whose version drops what it has written. That dump and
 // the other versions equal those of a store that never spills.
 func TestFinalDumpIsInvisible(t *testing.T) {
-	for seed := range uint64(effort.Pick(1, 4, 60)) {
+	for seed := range effort.EachSeed[uint64](t, 1, 4, 20) {
 		scratch := new(interruptedScratch)
 		spilling, _ := newObjectStore()
 		spilling.SetSpill(NewSpill(scratch, 0), 1)

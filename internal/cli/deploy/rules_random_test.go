@@ -233,7 +233,7 @@ func (w *pcallWorld) step() {
 // the report names that object, and no upgrade changes one.
 func TestNoPcallChangesSilently(t *testing.T) {
 	seen := map[string]int{}
-	for seed := range effort.Pick(40, 300, 3000) {
+	for seed := range effort.EachSeed[int](t, 40, 150, 3000) {
 		w := &pcallWorld{Rand: rand.New(rand.NewPCG(uint64(seed), 1)), t: t, m: luafsm.New(luafsm.Options{}), querier: luafsm.NewQuerier(), seen: seen}
 		w.story = []string{fmt.Sprint("seed ", seed)}
 		w.upgrade(savepointsVersion - 1)
@@ -247,6 +247,9 @@ func TestNoPcallChangesSilently(t *testing.T) {
 		for range 8 {
 			w.step()
 		}
+	}
+	if effort.SeedsChosen() {
+		return
 	}
 	for _, event := range []string{"edit to undone", "renewal to undone", "rename to undone", "module to undone", "rollback to kept", "blocked upgrade"} {
 		if seen[event] == 0 {

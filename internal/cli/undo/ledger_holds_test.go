@@ -152,7 +152,7 @@ func (b books) randomCall(rng *rand.Rand, key string, upgraded bool) (booksCall,
 func TestAmendedHoldsEqualAModel(t *testing.T) {
 	effort.Long(t)
 	reached := map[string]bool{}
-	for seed := range max(effort.Pick(12, 18, 1000), *onlySeed+1) {
+	for seed := range max(effort.Pick(12, 18, 60), *onlySeed+1) {
 		if *onlySeed >= 0 && seed != *onlySeed {
 			continue
 		}

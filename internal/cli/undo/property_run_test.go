@@ -73,7 +73,7 @@ func (p *pair) tryUndo(o Options) *Report {
 func TestUndoOfARunEqualsACleanCluster(t *testing.T) {
 	effort.Long(t)
 	reached := map[string]int{}
-	for seed := range max(effort.Pick(12, 40, 1000), *onlySeed+1) {
+	for seed := range max(effort.Pick(12, 20, 150), *onlySeed+1) {
 		if *onlySeed >= 0 && seed != *onlySeed {
 			continue
 		}

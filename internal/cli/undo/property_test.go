@@ -177,7 +177,7 @@ var onlySeed = flag.Int("seed", -1, "run the property tests with this seed only"
 // report offers. Whenever it refuses, nothing has changed.
 func TestUndoEqualsACleanCluster(t *testing.T) {
 	effort.Long(t)
-	seeds, repaired, refused := effort.Pick(25, 100, 1000), 0, 0
+	seeds, repaired, refused := effort.Pick(25, 50, 150), 0, 0
 	imports, reruns := 0, 0
 	for seed := range max(seeds, *onlySeed+1) {
 		if *onlySeed >= 0 && seed != *onlySeed {

@@ -14,20 +14,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/syncsh/syncsh/internal/test/effort"
 )
 
 var update = flag.Bool("update", false, "write testdata anew with the Lua that is installed")
-
-// These environment variables make TestPrograms compare generated programs with the installed Lua
-// interpreter. SYNCSH_PROGRAMS sets the number of programs. SYNCSH_PROGRAM_SEED sets the random
-// seed of the first program, which by default is taken from the clock.
-const (
-	envPrograms = "SYNCSH_PROGRAMS"
-	envSeed     = "SYNCSH_PROGRAM_SEED"
-)
 
 // goldenPrograms is the number of generated programs whose expected results, computed by real Lua,
 // are stored in goldenFile.
@@ -36,22 +27,22 @@ const goldenPrograms = 300
 const goldenFile = "testdata/programs.txt"
 
 // TestPrograms checks that generated programs give the same results as real Lua in every
-// environment. It uses the results in testdata, or the installed Lua if SYNCSH_PROGRAMS is set.
+// environment. It uses the results in testdata.
 func TestPrograms(t *testing.T) {
 	effort.Long(t)
 	if *update {
 		writeGolden(t)
 	}
-	n := intFromEnv(t, envPrograms, 0)
-	if n == 0 {
-		compareGolden(t)
-		return
-	}
+	compareGolden(t)
+}
+
+// TestProgramsAgainstInstalledLua is like TestPrograms, for programs that testdata lacks.
+func TestProgramsAgainstInstalledLua(t *testing.T) {
+	effort.Release(t)
 	if missing := missingLua(); missing != "" {
 		t.Skipf("skipped: no %s (Debian: apt-get install lua5.1 lua5.2)", missing)
 	}
-	first := intFromEnv(t, envSeed, int(time.Now().Unix())*1000)
-	t.Logf("seeds from %d", first)
+	first, n := effort.FirstSeed(), effort.Seeds(1, 1, 2000)
 	var next atomic.Int64
 	var wrong atomic.Int32
 	var done sync.WaitGroup
@@ -77,18 +68,6 @@ func TestPrograms(t *testing.T) {
 
 // mismatchesMax is the number of mismatches after which the test stops.
 const mismatchesMax = 10
-
-func intFromEnv(t *testing.T, env string, fallback int) int {
-	s := os.Getenv(env)
-	if s == "" {
-		return fallback
-	}
-	n, err := strconv.Atoi(s)
-	if err != nil {
-		t.Fatalf("%s=%s: %v", env, s, err)
-	}
-	return n
-}
 
 var lua51, lua52 = "lua5.1", "lua5.2"
 
@@ -187,7 +166,7 @@ func (j *comparer) report(p Program, seed int) string {
 		v := j.runInSyncsh(q, lua)
 		return v.differs() && !strings.HasPrefix(v.replicated, refusedPrefix) && !strings.Contains(v.replicated, "assignment to global")
 	})
-	return fmt.Sprintf("%s\n%vreplay with %s=1 %s=%d go test -run TestPrograms ./internal/lua/luatest", p.Script(Replicated), j.compare(p), envPrograms, envSeed, seed)
+	return fmt.Sprintf("%s\n%vreplay: %s", p.Script(Replicated), j.compare(p), replayCommand(seed))
 }
 
 // shrink minimizes a failing program. It repeatedly removes a statement, or replaces a block with
@@ -286,7 +265,7 @@ func compareGolden(t *testing.T) {
 		for _, got := range []struct{ place, result string }{{"replicated", v.replicated}, {"query", v.query}, {"client", v.client}} {
 			if line := goldenLine(seed, p, got.result); line != want {
 				if wrong++; wrong <= mismatchesMax {
-					t.Errorf("program %d, %s:\n got %s\nLua: %s\nsee it with %s=1 %s=%d go test -run TestPrograms ./internal/lua/luatest", seed, got.place, line, want, envPrograms, envSeed, seed)
+					t.Errorf("program %d, %s:\n got %s\nLua: %s\nsee it with %s", seed, got.place, line, want, replayCommand(seed))
 				}
 			}
 		}
@@ -294,4 +273,9 @@ func compareGolden(t *testing.T) {
 	if wrong > 0 {
 		t.Errorf("%d of %d results are wrong", wrong, 3*len(lines))
 	}
+}
+
+// replayCommand returns the command that compares one program with the installed Lua.
+func replayCommand(seed int) string {
+	return fmt.Sprintf("TEST_TIER=release FIRST_SEED=%d SEEDS=1 go test ./internal/lua/luatest -run InstalledLua", seed)
 }

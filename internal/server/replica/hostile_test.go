@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"flag"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -15,32 +14,19 @@ import (
 	"github.com/syncsh/syncsh/raft"
 )
 
-var (
-	hostileSeed  = flag.Uint64("seed", 0, "play this seed of TestHostileMember only")
-	hostileSeeds = flag.Int("seeds", 100, "how many seeds TestHostileMember plays")
-)
-
 // A faulty member sends arbitrary well-formed messages, built from real messages and extreme
 // values, to two correct members. Neither correct member may panic, stop, lose applied entries or
 // fail to restart. TestHostileMember in package raft does the same for the Raft core alone, with
 // more seeds.
 func TestHostileMember(t *testing.T) {
 	effort.Long(t)
-	seeds := []uint64{
-		3379, // regression: a snapshot that covered only part of a multi-index entry prevented a restart
-		4502, // regression: a clock value too large for a snapshot prevented a restart
-	}
-	for seed := range uint64(*hostileSeeds / effort.Pick(4, 1, 1)) {
-		seeds = append(seeds, seed+1)
-	}
-	if *hostileSeed != 0 {
-		seeds = []uint64{*hostileSeed}
-	}
+	runForgedMessages(t, 3379) // regression: a snapshot that covered only part of a multi-index entry prevented a restart
+	runForgedMessages(t, 4502) // regression: a clock value too large for a snapshot prevented a restart
 	alarms := 0
-	for _, seed := range seeds {
+	for seed := range effort.EachSeed[uint64](t, 25, 100, 300) {
 		alarms += runForgedMessages(t, seed)
 	}
-	if alarms == 0 && len(seeds) > 1 {
+	if alarms == 0 && !effort.SeedsChosen() {
 		t.Error("no alarm")
 	}
 }
@@ -51,7 +37,7 @@ func runForgedMessages(t *testing.T, seed uint64) (alarms int) {
 			t.Fatalf("panic: %v\n%s", x, debug.Stack())
 		}
 		if t.Failed() {
-			t.Logf("replay: go test ./internal/server/replica -run TestHostileMember -seed %d", seed)
+			t.Logf("seed %d has failed", seed)
 		}
 	}()
 	c := newTestCluster(t, 3, 0)

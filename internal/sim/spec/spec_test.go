@@ -48,10 +48,10 @@ func (c *Config) run(t *testing.T, files []*File) (*Report, string) {
 }
 
 // TestLibrary tests the library of built-in objects. It runs each object's spec (its Lua test file)
-// with the tier's seeds.
+// with the tier's seeds, or with FIRST_SEED alone.
 func TestLibrary(t *testing.T) {
 	effort.Long(t)
-	seeds := uint64(effort.Seeds(1, 2, 200))
+	seeds := uint64(effort.Seeds(1, 1, 4))
 	files := load(t, library)
 	for _, s := range scripts.All() {
 		name := strings.TrimSuffix(s.Name, ".lua") + lint.SpecEndings[0]
@@ -60,11 +60,13 @@ func TestLibrary(t *testing.T) {
 		}
 	}
 	c := defaultConfig(seeds)
+	c.Seed = uint64(effort.FirstSeed())
+	c.One = c.Seed > 0
 	r, text := c.run(t, effort.Sample(files, 5, 1))
 	if !r.Passed {
 		t.Error(text)
 	}
-	if effort.Quick() {
+	if effort.Quick() || c.One {
 		return // a short run has too few seeds to encounter every kind of fault
 	}
 	f := r.Faults

@@ -22,6 +22,6 @@
 // "expected" table.
 //
 //	make release-check ONLY=model                 # more seeds
-//	go test ./internal/test/model -seed 17 -v     # one seed, with its log
+//	FIRST_SEED=17 SEEDS=1 go test ./internal/test/model -run 'TestModel$' -v  # one seed, with its log
 //	go test ./internal/test/model -version 2      # an earlier machine version, which fails
 package model

@@ -13,12 +13,7 @@ import (
 	"github.com/syncsh/syncsh/luafsm"
 )
 
-var (
-	seed    = flag.Uint64("seed", 0, "run only this seed, and log its commands")
-	version = flag.Int("version", luafsm.MachineVersion, "machine version")
-)
-
-func seeds() uint64 { return uint64(effort.Seeds(9, 9, 1000)) }
+var version = flag.Int("version", luafsm.MachineVersion, "machine version")
 
 type oracle struct {
 	name  string
@@ -65,22 +60,19 @@ var requiredSituations = map[string]func(s step) bool{
 	},
 }
 
+// isReplay reports whether a single seed was selected.
+func isReplay() bool { return effort.SeedsChosen() && effort.Seeds(0, 0, 0) == 1 }
+
 func TestModel(t *testing.T) {
-	first, last := uint64(1), seeds()
-	if *seed > 0 {
-		first, last = *seed, *seed
-	} else if effort.Quick() {
-		last = min(last, 2)
-	}
 	reached := map[string]bool{}
-	for seed := first; seed <= last; seed++ {
+	for seed := range effort.EachSeed[uint64](t, 2, 4, 100) {
 		r := generate(seed, *version)
-		if first == last {
+		if isReplay() {
 			t.Log(r)
 		}
 		for _, o := range oracles {
 			if err := o.runCheck(r); err != nil {
-				t.Errorf("%s: %v\nreplay: go test ./internal/test/model -run 'TestModel$' -v -version %d -seed %d", o.name, err, *version, seed)
+				t.Errorf("%s, at -version %d: %v", o.name, *version, err)
 			}
 		}
 		for _, s := range r.steps {
@@ -90,7 +82,7 @@ func TestModel(t *testing.T) {
 			}
 		}
 	}
-	if first == last || effort.Quick() {
+	if effort.SeedsChosen() || effort.Pick(true, true, false) {
 		return // with so few seeds, some actions and situations may never occur
 	}
 	for _, a := range actions {
@@ -106,11 +98,10 @@ func TestModel(t *testing.T) {
 }
 
 // runCheck runs the oracle's check on the recorded test case r. It turns a panic into an error, so
-// that the test can report the failing seed. If a single seed was selected with a flag, it lets the
-// panic through.
+// that the test can report the failing seed. In a replay, it lets the panic through.
 func (o oracle) runCheck(r *run) (err error) {
 	defer func() {
-		if p := recover(); p != nil && *seed == 0 {
+		if p := recover(); p != nil && !isReplay() {
 			err = fmt.Errorf("panic: %v", p)
 		} else if p != nil {
 			panic(p)

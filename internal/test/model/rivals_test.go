@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/luafsm"
 )
 
@@ -40,7 +41,7 @@ type rival struct {
 // TestModelOfRivals lets deploys of one script wait for their indexes side by side. A deploy may lose only to a later
 // one with another source, and a startup file only if that takes effect. No deploy may overwrite a later one.
 func TestModelOfRivals(t *testing.T) {
-	for seed := range 4 * seeds() {
+	for seed := range effort.EachSeed[uint64](t, 36, 36, 400) {
 		rivals, m := runRivals(t, seed)
 		deployed := describe(m).Scripts
 		newest := 0 // the source of the latest rival that has succeeded

@@ -12,8 +12,7 @@
 //   - An operator adds, stops, wipes and moves nodes as the manual allows, at random moments from before the
 //     bootstrap on. There must be no second cluster or lost call, and the cluster must converge by itself.
 //   - Faults and the operator's tasks overlap at random for a minute. Then the cluster and its clients must
-//     recover by themselves, with no alarm, goroutine or budgeted byte left. make integration runs a few seeds, and
-//     make release-check runs 200.
+//     recover by themselves, with no alarm, goroutine or budgeted byte left.
 //   - Congestion delays all messages between the nodes by about 3 s, with and without an election. A lock must
 //     not get a second holder when the leader then dies. The replica's own tests delay clock reports by up to
 //     an hour.
@@ -23,5 +22,5 @@
 //
 // A seed fixes a run's cluster and faults, but not its timing. For more of them:
 //
-//	TEST_TIER=integration go test ./internal/test/outage -v -run 'TestOutages/large' -seeds 200
+//	TEST_TIER=integration SEEDS=200 go test ./internal/test/outage -v -run 'TestOutages/large'
 package outage

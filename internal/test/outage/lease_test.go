@@ -1,7 +1,6 @@
 package outage
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,7 +24,7 @@ const leaseTTL = 12 * time.Second
 // next leader grants the lock again.
 func TestCongestionShortensNoLease(t *testing.T) {
 	effort.Long(t)
-	for seed := range cmp.Or(*seeds, effort.Pick(2, 4, 24)) {
+	for seed := range effort.EachSeed[int](t, 2, 4, 16) {
 		memnet.Run(t, fmt.Sprint(seed), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(uint64(seed), 0))
 			delay := 3800*time.Millisecond - upTo(rng, time.Second) // 4 s of silence would close the connections

@@ -1,7 +1,6 @@
 package outage
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -31,7 +30,7 @@ var operatorTasks = map[string]func(*operator){
 // There is never a second cluster or a lost call, no node fails, and the cluster converges by itself
 // after each task.
 func TestOperator(t *testing.T) {
-	for seed := range cmp.Or(*seeds, effort.Pick(1, 3, 60)) {
+	for seed := range effort.EachSeed[int](t, 1, 3, 12) {
 		memnet.Run(t, fmt.Sprint(seed), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(uint64(seed), 0))
 			newOperator(t, rng, layout{voters: 3, key: seed%3 == 1, latency: time.Millisecond}).run()

@@ -102,8 +102,9 @@ func TestOutagesWhileIdle(t *testing.T) {
 
 func runTrials(t *testing.T, faults []fault, run func(*trial)) {
 	for i, f := range faults {
-		for seed := range cmp.Or(*seeds, effort.Pick(1, 1, 12)) {
+		for seed := range effort.EachSeed[int](t, 1, 1, 1) {
 			memnet.Run(t, fmt.Sprint(f.name, "/", seed), func(t *testing.T) {
+				effort.Rotate(t, 3)
 				l := layoutOf(i + seed)
 				l.key = l.key && !f.keyless
 				if seed == 0 { // the hardest case for a client

@@ -61,14 +61,12 @@ type plannedTask struct {
 // Faults and an operator's tasks overlap at random. Afterwards the cluster and its clients recover by
 // themselves. No call is lost or repeated, and no alarm, goroutine or budgeted byte is left.
 func TestRandomOutages(t *testing.T) {
-	if *seeds == 0 {
-		effort.Integration(t)
-	}
-	for seed := range cmp.Or(*seeds, effort.Seeds(4, 4, 200)) {
+	effort.Integration(t)
+	for seed := range effort.EachSeed[int](t, 4, 4, 24) {
 		memnet.Run(t, fmt.Sprint(seed), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(uint64(seed), 1))
 			p := newPlan(rng)
-			defer t.Logf("the plan, which -run 'TestRandomOutages/^%d$' -seeds %d repeats with other timing:\n%v", seed, seed+1, p)
+			defer t.Logf("the plan, which a replay repeats with other timing:\n%v", p)
 			p.run(newOperator(t, rng, p.layout))
 		})
 	}

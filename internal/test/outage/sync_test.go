@@ -1,7 +1,6 @@
 package outage
 
 import (
-	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -83,7 +82,7 @@ func TestLeaderWithADeadDiskIsReplaced(t *testing.T) {
 	effort.Long(t)
 	const dead = 20 * time.Second
 	for _, timeout := range []time.Duration{200 * time.Millisecond, 600 * time.Millisecond, 3 * time.Second} {
-		for seed := range cmp.Or(*seeds, 1) {
+		for seed := range effort.EachSeed[int](t, 1, 1, 1) {
 			memnet.Run(t, fmt.Sprint(timeout, "/", seed), func(t *testing.T) {
 				b := start(t, deployed(timeout))
 				leader := b.Leader()
@@ -124,7 +123,7 @@ func TestLeaderWithADeadDiskIsReplaced(t *testing.T) {
 func TestCallsBesideASlowFollower(t *testing.T) {
 	effort.Long(t)
 	const syncMax = 1500 * time.Millisecond
-	for seed := range cmp.Or(*seeds, 1) {
+	for seed := range effort.EachSeed[int](t, 1, 1, 1) {
 		memnet.Run(t, fmt.Sprint(seed), func(t *testing.T) {
 			b := start(t, deployed(0))
 			slow := (b.Leader() + 1) % 3

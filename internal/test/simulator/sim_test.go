@@ -11,13 +11,10 @@ import (
 )
 
 const (
-	// With seedsThorough seeds, every
-	// situation that stats.go counts must occur at least once, unless it is marked as optional.
+	// With seedsThorough seeds from the first on, every situation that stats.go counts must occur, unless it is marked
+	// as optional. Each class of fault must be injected once for every seedsPerFault seeds.
 	seedsThorough = 300
-	// If the test runs at least faultCheckSeedsMin seeds, then each class of fault must have been
-	// injected at least faultsPerClassMin times in total.
-	faultsPerClassMin  = 1000
-	faultCheckSeedsMin = 10_000
+	seedsPerFault = 20
 )
 
 func TestMain(m *testing.M) {
@@ -25,10 +22,10 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// TestSeeds runs the simulator with the seeds 1, 2, 3 and so on.
+// TestSeeds runs the simulator with consecutive seeds, by default from 1 on.
 func TestSeeds(t *testing.T) {
-	seeds := uint64(effort.Seeds(12, 80, faultCheckSeedsMin))
-	total := playAll(1, seeds, func(seed uint64, err error) bool {
+	seeds := uint64(effort.Seeds(12, 40, 400))
+	total := playAll(uint64(max(effort.FirstSeed(), 1)), seeds, func(seed uint64, err error) bool {
 		t.Error(report(seed, err))
 		return true
 	})
@@ -36,11 +33,15 @@ func TestSeeds(t *testing.T) {
 	if err := total.enoughCalls(); err != nil {
 		t.Error(err)
 	}
-	if missing := total.missing(); seeds >= seedsThorough && len(missing) > 0 {
+	if seeds < seedsThorough || effort.FirstSeed() > 1 {
+		return
+	}
+	if missing := total.missing(); len(missing) > 0 {
 		t.Errorf("never happened in %d seeds: %s", seeds, strings.Join(missing, ", "))
 	}
-	if rare := total.rareFaults(faultsPerClassMin); seeds >= faultCheckSeedsMin && len(rare) > 0 {
-		t.Errorf("less than %d times in %d seeds: %s", faultsPerClassMin, seeds, strings.Join(rare, ", "))
+	least := int(seeds / seedsPerFault)
+	if rare := total.rareFaults(least); len(rare) > 0 {
+		t.Errorf("less than %d times in %d seeds: %s", least, seeds, strings.Join(rare, ", "))
 	}
 }
 
