@@ -17,12 +17,11 @@ jobs:
       matrix:
         steps:
           - packages
-          - lint hostile mutants compare packed
+          - cmd/syncsh lint hostile spilled
           - instrument race
-          - cluster manual replicate
-          - clients helpers runtimes
+          - cluster manual replicate upgrade
+          - clients helpers
           - browser chaos
-          - upgrade install
           - memory
     runs-on: ubuntu-24.04
     # .ci/run installs Debian's packages. Ubuntu's chromium is a snap, which the tests can't drive.

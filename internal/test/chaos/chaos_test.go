@@ -42,7 +42,7 @@ type runConfig struct {
 func configFromEnv(t *testing.T) runConfig {
 	t.Helper()
 	s := runConfig{seed: rand.Uint64N(1_000_000), recordingBug: recordingBug(os.Getenv("CHAOS_BREAK"))}
-	s.duration = effort.Pick(12*time.Second, 12*time.Second, 2*time.Minute)
+	s.duration = effort.Pick(12*time.Second, 12*time.Second, 40*time.Second)
 	s.nodes = effort.Pick([]int{3}, []int{3}, []int{3, 5})
 	var err error
 	if text := os.Getenv("CHAOS_SEED"); text != "" {

@@ -1,5 +1,5 @@
 // Package mutant injects deliberate bugs into production code, to show that the simulator
-// finds them (make check ONLY=mutants).
+// finds them (make release-check ONLY=mutants).
 //
 // Each file in bugs/ holds a description, followed by pairs of source lines and their
 // replacement. In a replacement, PLANTED is true while that mutant is active. Production

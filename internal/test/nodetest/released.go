@@ -1,6 +1,7 @@
 package nodetest
 
 import (
+	"flag"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -11,6 +12,8 @@ import (
 
 // Root is the path from a suite's directory to the root of the checkout.
 const Root = "../../../.."
+
+var allReleases = flag.Bool("releases.all", false, "upgrade from the binary of every release")
 
 var releaseHeading = regexp.MustCompile(`(?m)^## [0-9.]+ \(([0-9a-f]+)\)$`)
 
@@ -29,10 +32,14 @@ func releases(t *testing.T) (commits []string) {
 // The binary is in the root of its source tree.
 func LastRelease(t *testing.T) string { return buildRelease(t, releases(t)[0]) }
 
-// ReleasedBinaries is like LastRelease. For make release-check, it also returns all earlier releases.
+// ReleasedBinaries is like LastRelease. For make release-check, it also returns the release before the last, and the
+// first. With the flag -releases.all, it returns every release.
 func ReleasedBinaries(t *testing.T) (binaries []string) {
 	commits := releases(t)
-	for _, commit := range commits[:effort.Pick(1, 1, len(commits))] {
+	if !*allReleases {
+		commits = []string{commits[0], commits[1], commits[len(commits)-1]}[:effort.Pick(1, 1, 3)]
+	}
+	for _, commit := range commits {
 		binaries = append(binaries, buildRelease(t, commit))
 	}
 	return binaries

@@ -50,6 +50,8 @@ import (
 	"runtime/debug"
 	"strings"
 	"sync"
+
+	"github.com/syncsh/syncsh/internal/test/mutant"
 )
 
 func trace() string { return string(debug.Stack()) }
@@ -108,6 +110,8 @@ func checkFlags(seed, seeds uint64, verbose bool) error {
 		return fmt.Errorf("-seeds %d: no seed would run", seeds)
 	case verbose && (seeds > 1 || *mutantNames != ""):
 		return errors.New("-v traces one seed, so it can't be combined with -seeds or -mutants")
+	case *oneIn < 1 || *oneIn > len(mutant.Names()) || *turn < 0:
+		return fmt.Errorf("-one-in %d -turn %d: no bug would be planted", *oneIn, *turn)
 	case *oneMutant != "" && *mutantNames != "":
 		return errors.New("-mutant and -mutants are mutually exclusive")
 	}

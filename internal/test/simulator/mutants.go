@@ -20,6 +20,8 @@ const mutantSeeds = 2000
 var (
 	mutantNames = flag.String("mutants", "", "plant these bugs, one after the other (names with commas, or all), and play seeds from -seed until each is found")
 	oneMutant   = flag.String("mutant", "", "plant this bug and play as asked")
+	oneIn       = flag.Int("one-in", 1, "plant only one in so many of the bugs in -mutants")
+	turn        = flag.Int("turn", 0, "with -one-in, which of them: consecutive turns cover all bugs")
 )
 
 // playMutants handles the -mutant and -mutants flags. It reports whether main should exit.
@@ -54,7 +56,13 @@ func playMutants(first, seeds uint64) (done bool, err error) {
 			limit = seeds
 		}
 	})
-	return true, findAll(names, first, limit)
+	var sample []string
+	for i, name := range names {
+		if i%*oneIn == *turn%*oneIn {
+			sample = append(sample, name)
+		}
+	}
+	return true, findAll(sample, first, limit)
 }
 
 // runWithBugs reruns this program with the same arguments and all mutants compiled in.
@@ -101,11 +109,11 @@ func runWithBugs() error {
 
 // findAll prints a table of the seed and the check that detected each mutant.
 func findAll(names []string, first, seeds uint64) error {
-	found := 0
+	found, last := 0, loadLastSeeds()
 	fmt.Printf("%-20s %6s  %s\n", "planted bug", "seed", "found by")
 	for _, name := range names {
 		mutant.Plant(name)
-		seed, by := find(first, seeds)
+		seed, by := last.find(name, first, seeds)
 		mutant.Plant("")
 		if by == "" {
 			fmt.Printf("%-20s %6s  NOT FOUND within %d seeds\n", name, "-", seeds)

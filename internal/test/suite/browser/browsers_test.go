@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"github.com/syncsh/syncsh/internal/test/clienttest"
+	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/internal/test/nodetest"
 	"github.com/syncsh/syncsh/internal/test/pagetest"
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
@@ -30,7 +31,7 @@ var browserEngines = []struct {
 func TestGatewayWithBrowsers(t *testing.T) {
 	project := newPageProject(t)
 	site := startNotesSite(t, project)
-	for _, engine := range browserEngines {
+	for _, engine := range browserEngines[:effort.Pick(1, 1, len(browserEngines))] {
 		t.Run(engine.name, func(t *testing.T) {
 			openTab := engine.start(t, project)
 			first := openTab()

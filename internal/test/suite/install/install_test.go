@@ -13,7 +13,6 @@ import (
 	"testing"
 
 	"github.com/syncsh/syncsh/internal/test/clienttest"
-	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/internal/test/nodetest"
 	"github.com/syncsh/syncsh/internal/test/pagetest"
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
@@ -65,7 +64,6 @@ func TestInstall(t *testing.T) {
 	t.Run("wheel", testWheel)
 	t.Run("pip from git", func(t *testing.T) { testPipBuild(t, "git+file://"+source) })
 	t.Run("pip from a source archive", func(t *testing.T) {
-		effort.Release(t)
 		root := t.TempDir()
 		nodetest.CommandOutput(t, source, nil, "sh", "-c", `git archive HEAD | tar -x -C "$0"`, root)
 		testPipBuild(t, root)
@@ -87,7 +85,6 @@ func TestInstall(t *testing.T) {
 	// directive in go.mod, or an embedded file that is not committed or that module archives leave
 	// out.
 	t.Run("go install", func(t *testing.T) {
-		effort.Release(t)
 		const module = "github.com/syncsh/syncsh"
 		commit := nodetest.CommandOutput(t, source, nil, "git", "rev-parse", "HEAD")
 		nodetest.CommandOutput(t, source, nil, "go", "mod", "download")

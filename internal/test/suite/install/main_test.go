@@ -8,4 +8,4 @@ import (
 	_ "github.com/syncsh/syncsh/internal/test/uncached" // these tests start processes
 )
 
-func TestMain(m *testing.M) { nodetest.Main(m, effort.IntegrationPackage(effort.NoTest)) }
+func TestMain(m *testing.M) { nodetest.Main(m, effort.ReleasePackage()) }

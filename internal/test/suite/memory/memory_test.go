@@ -32,8 +32,9 @@ import (
 )
 
 var (
-	memoryPhases = flag.String("phases", "", "run the phases of TestMemory that match this expression, instead of the tier's")
-	memoryTables = flag.Int64("memory.tables", 5, "percent of TestMemory's state that are small tables; the rest is long strings")
+	memoryPhases  = flag.String("phases", "", "run the phases of TestMemory that match this expression, instead of the tier's")
+	memorySkipped = flag.String("skip-phases", "^$", "leave out the phases that match this expression")
+	memoryTables  = flag.Int64("memory.tables", 5, "percent of TestMemory's state that are small tables; the rest is long strings")
 )
 
 const (
@@ -251,7 +252,7 @@ func TestMemory(t *testing.T) {
 	var selected []func()
 	var skipped []string
 	add := func(name string, run func()) {
-		if regexp.MustCompile(phases).MatchString(name) {
+		if regexp.MustCompile(phases).MatchString(name) && !regexp.MustCompile(*memorySkipped).MatchString(name) {
 			selected = append(selected, run)
 		} else {
 			skipped = append(skipped, name)

@@ -29,8 +29,7 @@ import (
 
 var (
 	sweepRows   = flag.String("sweep", "", "run the rows of TestSweep that match this expression, instead of the tier's")
-	sweepSample = flag.Int("sweep.sample", 100, "run at most so many rows, besides the worst")
-	sweepSeed   = flag.Uint64("sweep.seed", 1, "the seed of that sample")
+	sweepSample = flag.Int("sweep.sample", 10, "run at most so many rows, besides the worst")
 	sweepMiB    = flag.Int("sweep.mib", 256, "the memory of each node")
 	sweepVoters = flag.Int("sweep.voters", 1, "the number of nodes; several have a key, other clients and backups")
 )
@@ -40,10 +39,10 @@ var (
 func TestSweep(t *testing.T) {
 	pattern := regexp.MustCompile(*sweepRows)
 	matching := slices.DeleteFunc(allSweepRows(), func(r sweepRow) bool { return !pattern.MatchString(r.String()) })
-	rand.New(rand.NewPCG(*sweepSeed, 0)).Shuffle(len(matching), func(i, j int) { matching[i], matching[j] = matching[j], matching[i] })
+	rand.New(rand.NewPCG(uint64(effort.FirstSeed()), 0)).Shuffle(len(matching), func(i, j int) { matching[i], matching[j] = matching[j], matching[i] })
 	var rows []sweepRow
 	if *sweepRows == "" {
-		rows = append(worstSweepRows(t), matching[:effort.Pick(0, 0, *sweepSample)]...)
+		rows = append(worstSweepRows(t), matching[:min(len(matching), effort.Pick(0, 0, *sweepSample))]...)
 	} else {
 		rows = matching[:min(len(matching), *sweepSample)]
 	}

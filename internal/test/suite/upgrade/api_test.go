@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/internal/test/nodetest"
 )
 
@@ -23,6 +24,7 @@ var publicAPI = regexp.MustCompile(`^- (\(?\*?[A-Z]|\./client\.|\./contrib/s3\.|
 
 // A Go program that compiles with the last release compiles with this build.
 func TestPublicAPIOfRelease(t *testing.T) {
+	effort.Release(t) // apidiff is slow to compile, and type-checks both trees
 	t.Parallel()
 	old := filepath.Join(t.TempDir(), "old.api")
 	nodetest.CommandOutput(t, filepath.Dir(nodetest.LastRelease(t)), nil, "nice", "go", "run", apidiff, "-m", "-w", old, module)
