@@ -8,8 +8,6 @@ var build = unit{step: "build", tier: integration, budget: 1}
 // These units have no larger size than in CI, so a pass there counts for the release check.
 var (
 	commandLine = unit{step: "cmd/syncsh", tier: integration, lane: waiting, budget: 1.2}
-	cluster     = unit{step: "cluster", tier: integration, lane: waiting, budget: 0.5}
-	manual      = unit{step: "manual", tier: integration, lane: waiting, budget: 0.4}
 	clients     = unit{step: "clients", tier: integration, lane: waiting, budget: 0.7}
 	lint        = unit{step: "lint", tier: integration, lane: computing, budget: 1.3}
 	instrument  = unit{step: "instrument", tier: integration, lane: computing, budget: 0.8}
@@ -25,8 +23,8 @@ var integrationPlan = []unit{
 	{step: "packages", tier: integration, except: commandLine.step, budget: 2.6},
 	commandLine,
 	clients,
-	cluster,
-	manual,
+	{step: "manual", tier: integration, lane: waiting, budget: 0.6},
+	{step: "cluster", tier: integration, lane: waiting, budget: 0.3},
 	{step: "helpers", tier: integration, lane: waiting, budget: 0.3},
 	{step: "replicate", tier: integration, lane: waiting, budget: 0.3},
 	{step: "upgrade", tier: integration, lane: waiting, budget: 0.4},
@@ -56,7 +54,7 @@ var dearPackages = []unit{
 }
 
 var releasePlan = append([]unit{
-	commandLine, cluster, manual, clients, lint, instrument, spilled, race, hostile,
+	commandLine, clients, lint, instrument, spilled, race, hostile,
 	{step: "packages", tier: release, except: commandLine.step + " " + stepsOf(dearPackages), budget: 2},
 	// With the package's own 400 seeds, these make 1,000.
 	{step: "internal/test/simulator", tier: release, lane: computing, run: "^TestSeeds$", firstSeed: "401", seeds: "300", budget: 0.8},
@@ -68,6 +66,8 @@ var releasePlan = append([]unit{
 	{step: "race-short", tier: release, budget: 0.5},
 	{step: "race-long", tier: release, budget: 2},
 	{step: "helpers", tier: release, lane: waiting, flags: "-helpers.rounds 2", budget: 0.6},
+	{step: "manual", tier: release, lane: waiting, budget: 0.8},
+	{step: "cluster", tier: release, lane: waiting, budget: 0.6},
 	{step: "replicate", tier: release, lane: waiting, budget: 0.4},
 	{step: "upgrade", tier: release, lane: waiting, budget: 1.5},
 	{step: "browser", tier: release, lane: waiting, budget: 0.6},

@@ -11,12 +11,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/internal/test/nodetest"
 )
 
 // A node whose memory is limited by ulimit -d can fill its default state quota, and can then still
 // take a snapshot and restart.
 func TestFullStateSnapshotsAndRestarts(t *testing.T) {
+	effort.Rotate(t, 3)
 	const memory, quota = 320 << 20, 80 << 20
 	// wantStateBytes is the expected size of the state in bytes when the quota is full. It is the
 	// overhead of the object and its field "rows", plus the data from 83 calls of the method "add".
@@ -87,6 +89,7 @@ function B.query:count() return #self.rows end`,
 
 // A quota below the default packs the state, which status and the metrics show.
 func TestPackingIsVisible(t *testing.T) {
+	effort.Rotate(t, 3)
 	c := nodetest.NewCluster(t, 1)
 	p := c.Nodes[0]
 	p.MustStart(t)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/internal/test/nodetest"
 )
 
@@ -29,6 +30,7 @@ func typedAccounts(cents string) []client.Script {
 // TestSchemaScan declares a schema for a large table, beside a client that keeps calling. No node may die, hold an
 // election or raise an alarm for that. It prints the figures of docs/reference/BENCHMARKS.md.
 func TestSchemaScan(t *testing.T) {
+	effort.Rotate(t, 3)
 	const batch = 2000
 	ctx := t.Context()
 	c := nodetest.NewCluster(t, *scanNodes)

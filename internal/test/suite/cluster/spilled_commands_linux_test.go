@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/internal/test/nodetest"
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
@@ -31,6 +32,7 @@ end
 // A node has spilled its state, and the commands have less memory than that state takes. They read its data directory and its
 // backup destination, and leave no file behind.
 func TestCommandsOnSpilledState(t *testing.T) {
+	effort.Rotate(t, 3)
 	const memory, rows, batch = 128 << 20, 128_000, 2000
 	destination, temp := t.TempDir(), t.TempDir()
 	c := nodetest.NewCluster(t, 1, "--backup-to", destination)

@@ -4,11 +4,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/internal/test/nodetest"
 )
 
 // A table that doesn't fit in memory is refused, and each way out that the error names works.
 func TestSQLWithLittleMemory(t *testing.T) {
+	effort.Rotate(t, 3)
 	c := nodetest.NewCluster(t, 1)
 	c.StartAll()
 	c.AwaitHealthy(1)

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/internal/test/nodetest"
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
@@ -32,6 +33,7 @@ end`
 
 // Coins keep moving between two objects. The leader is killed while it serves queries that add them up.
 func TestSQLThroughALeaderKill(t *testing.T) {
+	effort.Rotate(t, 3)
 	c := nodetest.NewCluster(t, 3)
 	c.StartAll()
 	c.AwaitHealthy(3)

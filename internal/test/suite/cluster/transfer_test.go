@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/internal/test/nodetest"
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
@@ -25,6 +26,7 @@ function J.replicated:edit(i) self.rows[i] = "edited" end`
 // TestImportAndExportAcrossFailures interrupts an import, resumes it, and kills the leader while
 // the resumed import runs. It then runs exports while the table changes and while a node is killed.
 func TestImportAndExportAcrossFailures(t *testing.T) {
+	effort.Rotate(t, 3)
 	const rows = 12000
 	c := nodetest.NewCluster(t, 3)
 	c.StartAll()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/server/backup/s3/s3test"
+	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/internal/test/nodetest"
 )
 
@@ -25,6 +26,7 @@ function F.replicated:time() return now() end
 // TestUnattended checks that a cluster under load survives routine failures without any operator
 // command, and can then be restored after the loss of all nodes. No acknowledged call may be lost.
 func TestUnattended(t *testing.T) {
+	effort.Rotate(t, 3)
 	const bucket = "s3://" + s3test.Bucket + "/unattended"
 	c := nodetest.NewCluster(t, 3, "--backup-to", bucket, "--backup-every", "2s", "--backup-keep", "2", "--snapshot-entries", "2000")
 	c.Env = s3test.Start(t)

@@ -5,8 +5,11 @@ package manual
 import (
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
+	"github.com/syncsh/syncsh/internal/test/effort"
+	"github.com/syncsh/syncsh/internal/test/nodetest"
 	"github.com/syncsh/syncsh/internal/test/pagetest"
 )
 
@@ -27,6 +30,9 @@ func TestExamples(t *testing.T) {
 	for _, p := range pages {
 		name := filepath.Base(filepath.Dir(p))
 		t.Run(name, func(t *testing.T) {
+			if !strings.Contains(nodetest.MustReadFile(t, p), "tsc") { // a sample must omit no type check
+				effort.Rotate(t, 2)
+			}
 			if name == "move" {
 				requireJQ(t)
 			}

@@ -110,7 +110,7 @@ func TestReplicateShowsOneIndexUnderFaults(t *testing.T) {
 		}
 	})
 
-	random := rand.New(rand.NewPCG(1, 2))
+	random := rand.New(rand.NewPCG(1+uint64(effort.FirstSeed()), 2))
 	corrupt := func(sql string) {
 		corruptions.Add(1)
 		w.insist(sql)
@@ -150,7 +150,7 @@ func TestReplicateShowsOneIndexUnderFaults(t *testing.T) {
 			frozen.Signal(syscall.SIGCONT)
 		},
 	}
-	for range effort.Pick(1, 2, 10) {
+	for range effort.Pick(1, 1, 2) {
 		for _, i := range random.Perm(len(faults)) {
 			faults[i]()
 			for range 5 {

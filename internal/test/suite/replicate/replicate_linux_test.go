@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/internal/test/nodetest"
 	"github.com/syncsh/syncsh/internal/test/pagetest"
 )
@@ -22,6 +23,7 @@ type warehouse struct {
 }
 
 func newWarehouse(t *testing.T, nodes int) *warehouse {
+	effort.Rotate(t, 2) // each test starts a PostgreSQL of its own
 	w := &warehouse{Cluster: nodetest.NewCluster(t, nodes)}
 	w.pg = startPostgres(t)
 	w.Env = []string{"SYNCSH_CONNECT=" + w.Connect(), "PGPASSWORD=" + postgresPassword}
