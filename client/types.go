@@ -163,6 +163,7 @@ type TimerList = command.TimerList
 //	}
 //
 //	func (t FailedTimer) IsDeadline() bool
+//	func (t FailedTimer) IsHold() bool
 //	func (t FailedTimer) LacksMethod() bool
 type FailedTimer = command.FailedTimer
 

@@ -19,7 +19,7 @@ import (
 // which rows are due, and whatever copies, restores or repairs the data needs to know nothing else.
 //
 // This file has the declaration and the call. deadline_store.go decides which row fires next, and when.
-// deadline_failed.go has the rows that fail or are held, and deadline_list.go what queries show.
+// deadline_value.go says what a time is, deadline_failed.go has the rows that fail, and deadline_list.go what queries show.
 
 // A Deadline is one row's time in one index. It is comparable, also between machines.
 type Deadline struct {
@@ -100,12 +100,15 @@ func (p *program) checkDeadlines() error {
 // firingIndex returns the index with the given key and its object, if that index is declared with "fire".
 func (d *deployment) firingIndex(key string) (*object, *index) {
 	if o, spec := d.roots.indexOwner(key); o != nil {
-		if ix := withSpec(d.prog.indexes(o), spec); ix != nil && ix.fire != "" {
+		if ix := withSpec(d.prog.indexes(o), spec); fires(ix) {
 			return o, ix
 		}
 	}
 	return nil, nil
 }
+
+// fires reports whether an index is declared with "fire". ix may be nil.
+func fires(ix *index) bool { return ix != nil && ix.fire != "" }
 
 // eachFiringIndex visits the indexes of an object that are declared with "fire".
 func (p *program) eachFiringIndex(o *object, visit func(*index)) {
@@ -143,11 +146,15 @@ func (m *Machine) fireNextRow(key string) bool {
 	if fires {
 		stored.beginRetry(entry)
 	}
-	if failure.Code != command.CodeOK {
+	failed := failure.Code != command.CodeOK
+	if failed {
 		m.noteFailedRow(row, failure.Message)
 	}
 	m.armIndex(key)
 	m.commit()
+	if failed && m.rowNeedsRoom() {
+		m.timers.awaitRoom()
+	}
 	return fires
 }
 
@@ -194,7 +201,7 @@ func (tr *tracker) armWritten(c *tracked) {
 		firing := x.firing.ix == ix && x.firing.o.name == c.o.name
 		if ix.fire != "" && !firing && !c.o.migrating {
 			tr.debt.steps += indexSeekSteps
-			uncharged(x.Store, func() { x.deadlines().arm(ix.key(c.o), ix.fire) })
+			uncharged(x.Store, func() { x.deadlines().arm(x.prog, c.o, ix) })
 		}
 	}
 }

@@ -54,11 +54,12 @@ func (r *rig) expectRung(ms int64, want string) {
 func (r *rig) checkDeadlines() {
 	r.t.Helper()
 	m := r.m
-	wakes, records, obstacles := 0, 0, 0
+	wakes, records, obstacles := 0, 0, m.store.Section(sectionHolds).Count(nil)
 	m.roots.each(func(o *object) {
 		m.prog.eachFiringIndex(o, func(ix *index) {
 			d := m.deadlines().open(ix.key(o))
 			_, due, needed := d.next()
+			needed = needed && !d.isHeld(m.prog, o, ix.fire)
 			woken, armed := wakeTime(d.text("wake"))
 			if !o.migrating && (needed != armed || (armed && max(due, m.clock) != max(woken, m.clock))) {
 				r.t.Errorf("%s is due at %d (%v), and wakes at %d (%v)", d.key, due, needed, woken, armed)
@@ -82,7 +83,7 @@ func TestRowsFireOnceAndInOrder(t *testing.T) {
 	r := newBell(t)
 	r.mustExec(`local rows = bell.rows
 rows.b, rows.a, rows[7], rows.c, rows.past = {due = 1002}, {due = 1002}, {due = 1002.2501}, {due = 1003}, {due = -5}
-rows.moved, rows.gone, rows.text, rows.off, rows.far, rows.ms = {due = 1}, {due = 1}, {due = "soon"}, {due = false}, {due = 1e300}, {due = 1.8e12}
+rows.moved, rows.gone, rows.off, rows.far = {due = 1}, {due = 1}, {due = false}, {due = math.huge}
 rows.moved.due, rows.gone = 1002.5, nil
 pcall(function() rows.undone = {due = 0} rows.c.due = 0 table.with_index(bell, "by_due"):count() error("no") end)`)
 	r.exec(`bell.rows.refused = {due = 0} error("no")`)
@@ -313,25 +314,20 @@ function O.replicated:touch() end`
 
 func TestHeldRowsWaitForARetry(t *testing.T) {
 	r := newBell(t)
-	r.mustExec(`bell.rows = {a = {due = 1001}, b = {due = 1005}, later = {due = 1005.001}, bad = {due = 1006, broken = true}}`)
+	r.mustApply(command.AppendCreate(nil, 0, 0, "other", "bell"))
+	r.mustExec(`bell.rows = {a = {due = 1001}, b = {due = 1005}, later = {due = 1006}} other.rows.a = {due = 1005.001}`)
 	r.expect("held", fmt.Sprint(r.m.HoldOverdue(1_005_000)), "{0 2}")
 	r.m = restored(t, r.m)
-	r.expectRung(10_000, "later")
+	r.mustExec(`bell.rows.new, bell.rows.a = {due = 1007}, nil`)
+	r.expectRung(10_000, "")
+	r.expect("the object without overdue rows", r.field("other", "rung"), "{a}")
 	r.mustApply(deployOfBell("version = 2, stepwise = true, " + firesRing))
-	r.applyTicks(5)
+	r.finishMigrations()
+	r.m.ResetClock(r.clock, nil)
 	r.expectRung(100_000, "")
-	list := r.timerList().Timers
-	r.expect("the list", fmt.Sprintln(len(list), list[0].Missing, list[0].Error), "2 false overdue rows that a restore has held: 2; 'syncsh timers retry' fires them\n")
-	r.mustApply(command.AppendTimers(nil, command.RetryTimers, list[1].ID))
-	r.expectRung(0, "")
-	r.mustApply(command.AppendTimers(nil, command.RetryTimers, list[0].ID))
-	r.expectRung(0, "a b")
-
-	r.mustExec(`bell.rows = {c = {due = 1}}`)
-	r.m.HoldOverdue(r.clock)
-	r.mustExec(`bell.rows.c.due = now() + 1`)
-	r.expect("once no row is held", r.timerCounts(), "1 pending, 0 failed, 0 evicted")
-	r.expectRung(1000, "c")
+	r.expect("the timers", r.timerCounts(), "0 pending, 1 failed, 0 evicted")
+	r.endHold("bell")
+	r.expectRung(0, "b later new")
 }
 
 // A state from the middle of a migration has no wake-up yet, and its rows are held all the same.
@@ -346,14 +342,16 @@ func TestRowsOfAMigratingObjectAreHeld(t *testing.T) {
 	r.expectRung(0, "a")
 }
 
-func TestLoadedRowsFire(t *testing.T) {
+func TestLoadedRowsFireAfterARetry(t *testing.T) {
 	r := newBell(t)
 	r.mustExec(`bell.rows = {a = {due = 1001}, later = {due = 5000}}`)
 	backup := r.extract("bell")
 	backup.plan.Replace = true
 	r.mustExec(`bell.rows = {bad = {due = 1002, broken = true}}`)
 	r.expectRung(3000, "")
-	r.loadAll(backup)
+	r.expectPart("the report", r.loadAll(backup), "(overdue timers: 0, rows: 1)")
+	r.expectRung(1000, "")
+	r.endHold("bell")
 	r.expectRung(0, "a")
 	r.expect("after the load", r.timerCounts(), "1 pending, 0 failed, 0 evicted")
 }
@@ -365,7 +363,7 @@ func TestDeadlinesAfterAResetOfTheClock(t *testing.T) {
 	r.mustExec(`bell.rows.bad = {due = 1, broken = true}`)
 	r.tick()
 	r.mustExec(`bell.rows.bad.broken, bell.rows.later = nil, {due = 2000}`)
-	r.m.HoldOverdue(0)
+	r.holdRowsAsRelease19(r.clock)
 	r.clock = 1_000_000
 	r.m.ResetClock(r.clock, nil)
 	r.expectRung(999_999, "")
@@ -416,7 +414,7 @@ func TestPreviewLeavesDeadlinesAlone(t *testing.T) {
 func TestRehearsalFiresEachStoredRowOnce(t *testing.T) {
 	r := newBell(t)
 	r.mustDeploy("t.lua", `local T = object "t" function T.replicated:arm(seconds) after(seconds, "arm", seconds) end`)
-	r.mustExec(`t:arm(15) bell.rows = {a = {due = 1010, period = 1}, bad = {due = 1020, broken = true}, never = {due = "x"}}`)
+	r.mustExec(`t:arm(15) bell.rows = {a = {due = 1010, period = 1}, bad = {due = 1020, broken = true}, never = {due = false}}`)
 	var fired []string
 	_, err := r.m.FireTimers(func(set command.TimerSet, failure []byte) error {
 		fired = append(fired, fmt.Sprint(showValues(set.Args), " ", r.m.Clock()/1000, " ", failure != nil))

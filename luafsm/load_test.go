@@ -179,6 +179,7 @@ func TestLoadBringsFailedAndWaitingTimers(t *testing.T) {
 	to.call("acme", "arm", "replaced", 0)
 	to.clock = from.clock
 	to.loadAll(from.extract("acme"))
+	to.endHold("acme") // the timer that was waiting is overdue
 	to.fireAll()
 	to.expect("with room", to.field("acme", "log")+"; "+to.timerCounts(), "waits; 0 pending, 3 failed, 0 evicted")
 	to.expect("the error", to.timerList().Timers[0].Error, from.timerList().Timers[0].Error)
@@ -343,7 +344,9 @@ func TestLoadReplacesHaltedMigration(t *testing.T) {
 		changes += len(r.m.Changes())
 	}
 	r.fireAll()
-	r.expect("log and changes", fmt.Sprint(r.field("acme", "log"), "; ", changes), "step step ab; 1")
+	r.endHold("acme")
+	r.fireAll()
+	r.expect("log and changes", fmt.Sprint(r.field("acme", "log"), "; ", changes), "step step ba; 1")
 }
 
 // A queue that is put back issues no id again, even if its counter was ahead of the log.

@@ -542,4 +542,45 @@ function T.replicated:run() self.taken[1], self.deadlines[1] = table.remove(self
 		with:    "budget",
 		without: "ok",
 	},
+
+	// Quirks of version 17.
+	"quirkLoadsHoldNothing": {
+		run: func(r *rig) string {
+			r.mustDeploy("shop.lua", tenantScript("", ""))
+			r.mustExec(`shop:arm("a", 1)`)
+			backup := r.extract("shop")
+			r.runFor(2000)
+			r.loadAll(backup)
+			r.tick()
+			return r.mustExec(`return #shop.log, type(table.is_held)`)
+		},
+		with:    "1 nil",
+		without: "0 function",
+	},
+	"quirkDiscardsAny": {
+		run: func(r *rig) string {
+			return r.apply(command.AppendTimers(nil, command.DiscardTimers, r.failScheduler()))[0].Code.String()
+		},
+		with:    "ok",
+		without: "bad_argument",
+	},
+	"quirkReleasesQueue": {run: (*rig).roundsOfReservations, with: "28", without: "0"},
+	"quirkRowsIgnoreRoom": {
+		run: func(r *rig) string {
+			r.fullOfRows(100)
+			r.mustExec("t.filler = nil")
+			r.runFor(1100)
+			return r.rowsLeft()
+		},
+		with:    "100",
+		without: "0",
+	},
+	"quirkAnyDeadline": {
+		run: func(r *rig) string {
+			r.deployScripts(passes(""))
+			return r.call("passes", "put", "k", "soon").Code.String()
+		},
+		with:    "ok",
+		without: "script",
+	},
 }

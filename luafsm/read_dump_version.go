@@ -14,7 +14,7 @@ func VersionOfDump(r io.Reader) (version int) {
 	// The error is usually that of the shortened input.
 	_, _ = state.RestorePacked(rest, func(name string, section *state.Table) bool {
 		if name == sectionMachine {
-			version = int(numberOf(section, nil, "version"))
+			version = versionInEffect(section)
 			rest.N = 0
 		}
 		return false

@@ -42,7 +42,7 @@ func (m *clockedMachine) restoreHolding() int {
 }
 
 // Overdue timers wait for a retry, even across a deploy and in machine versions that keep few failed timers
-// or none. A timer that is not due yet fires as usual.
+// or none. So does their object's timer that was not due yet.
 func TestOverdueTimersAreHeld(t *testing.T) {
 	for _, version := range []int{1, 7, 14, luafsm.MachineVersion} {
 		m := &clockedMachine{luafsm.New(luafsm.Options{}), t, time.Now().Add(-time.Hour)}
@@ -62,8 +62,13 @@ func TestOverdueTimersAreHeld(t *testing.T) {
 		}
 		m.apply(command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "cleaner.lua", Source: cleanerScript + "\n-- corrected"}}))
 		m.advanceClock(2 * time.Hour)
-		if runs := m.call("cleaner", "count"); runs != "[1]" || m.StuckTimers() != 1200 {
-			t.Errorf("version %d: %s timers have fired and %d await a retry, want 1 and 1200", version, runs, m.StuckTimers())
+		if runs := m.call("cleaner", "count"); runs != "[0]" || m.StuckDeadlines() != 1 {
+			t.Errorf("version %d: %s timers have fired and %d objects await a retry, want 0 and 1", version, runs, m.StuckDeadlines())
+		}
+		m.apply(command.AppendTimers(nil, command.RetryTimers, 0))
+		m.advanceClock(time.Second)
+		if runs := m.call("cleaner", "count"); runs != "[1201]" {
+			t.Errorf("version %d: %s timers have fired after the retry, want 1201", version, runs)
 		}
 	}
 }

@@ -100,12 +100,17 @@ func checkSessions(r *run) error {
 }
 
 // settle makes the state machine finish all pending migrations and timers. It removes the state
-// quota, and fixes the deliberate bug in money.lua that halts migrations. It then applies tick
+// quota, ends the holds of loads, and fixes the deliberate bug in money.lua that halts migrations. It then applies tick
 // commands, as a leader would, until no work is left. While the migrations run, it keeps a timer
 // due at all times, to check that timers can't starve them.
 func settle(r *recorder) error {
 	const ticksMax = 500
 	r.commit(command.AppendSetting(nil, 0, 0, "state_bytes", 0))
+	for _, t := range queryOne(r.m, command.AppendListTimers(nil), command.DecodeTimerList).Timers {
+		if t.IsHold() {
+			r.commit(command.AppendTimers(nil, command.RetryTimers, t.ID))
+		}
+	}
 	// Deploy the version of money.lua without the deliberate bug. That is needed if the bug has
 	// halted a migration, or if a migration is still running and could yet hit the bug.
 	if last := r.steps[len(r.steps)-1]; last.haltedMigrations+last.runningMigrations > 0 {
