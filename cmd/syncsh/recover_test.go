@@ -55,7 +55,7 @@ function Ticker.replicated:tick() self.ticks = self.ticks + 1 after(0.1, "tick")
 	startNodeWith(t, nil, flags...).AwaitLine(t, "msg=ready")
 	ticks := func() string { return nodetest.OutputIn(t, dir, "syncsh", "eval", "ticker.ticks", "-c", addr) }
 	held := ticks()
-	requireOutput(t, "held by a restore", "timers", "-c", addr)
+	requireOutput(t, "its timers and rows are held", "timers", "-c", addr)
 	if now := ticks(); now != held {
 		t.Fatalf("the held timer has taken the ticks from %s to %s", held, now)
 	}

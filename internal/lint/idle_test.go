@@ -14,6 +14,7 @@ func TestIdleRules(t *testing.T) {
 		class  = "---@class Shop: syncsh.Object<Shop>\n"
 		spend  = "\nfunction Shop.replicated:spend(cents) end"
 		unique = "local Shop = object('shop', {indexes = {users = {by_email = {'email', unique = true}}}})\n"
+		firing = "local Shop = object('shop', {indexes = {carts = {by_end = {'ends', fire = 'expire'}}}})\n"
 	)
 	for _, c := range []struct{ source, want, advised string }{
 		{plain + "---@param cents integer > 0" + spend, "not '> 0'", plain + "---@param cents integer # > 0" + spend},
@@ -28,6 +29,7 @@ func TestIdleRules(t *testing.T) {
 		{class + "---@field n integer\n" + plain, `schema = "Shop"`, class + "---@field n integer\n" + typed},
 		{"---@class Shop\n---@field n integer\n" + plain, `schema = "Shop"`, ""},
 		{unique + "function Shop:init() self.user = {} end -- users", "the table users", unique + "function Shop:init() self.users = {} end"},
+		{firing + "function Shop:init() self.cart = {} end", "the table carts", firing + "function Shop:init() self.carts = {} end"},
 
 		{plain + "---@param cents integer at least 1, so > 0" + spend, "", ""},
 		{plain + "---@param cents integer 0 for none" + spend, "", ""},

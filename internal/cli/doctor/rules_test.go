@@ -11,10 +11,11 @@ import (
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// Old rules get a warning only if they leave annotations unenforced, or change what a pcall does.
+// Old rules get a warning only if they leave annotations unenforced, change what a pcall does, or leave times unchecked.
 func TestOutdatedRules(t *testing.T) {
 	const object = "local T = object 't'\n"
 	const replicated = object + "function T.replicated:try() pcall(error) end"
+	const firing = `local T = object("t", {indexes = {rows = {by_due = {"due", fire = "ring"}}}})`
 	list := command.Object{Name: "list"}
 	for _, name := range slices.Sorted(slices.Values(builtin.Named("list").Methods.Original)) {
 		list.Methods = append(list.Methods, command.Method{Name: name})
@@ -29,6 +30,8 @@ func TestOutdatedRules(t *testing.T) {
 			{Name: "renewed.lua", Source: replicated},
 			{Name: "attempt.lua", Source: "return function(f) return pcall(f) end"},
 			{Name: "user.lua", Source: object + "require 'attempt'"},
+			{Name: "firing.lua", Source: firing},
+			{Name: "checked.lua", Source: firing},
 			{Name: "list.lua", Source: replicated},
 			{Name: "queue.lua", Source: replicated}, // it only has the name of a built-in object
 		},
@@ -45,6 +48,8 @@ func TestOutdatedRules(t *testing.T) {
 		{Script: "user.lua", Version: old, Prototypes: own},
 		{Script: "list.lua", Version: old, Prototypes: []command.Strictness{{Object: "list"}}},
 		{Script: "queue.lua", Version: old, Prototypes: []command.Strictness{{Object: "queue"}}},
+		{Script: "firing.lua", Version: checkedTimesVersion - 1, Prototypes: own},
+		{Script: "checked.lua", Version: checkedTimesVersion, Prototypes: own},
 	}
 	var got []string
 	for _, c := range outdatedRules(rules, deployed) {
@@ -52,7 +57,8 @@ func TestOutdatedRules(t *testing.T) {
 		got = append(got, c.Of+": "+effects)
 	}
 	const keeps = ": pcall keeps the writes of a function that fails"
-	want := []string{"annotated.lua: the annotations of t are not enforced", "replicated.lua" + keeps, "user.lua" + keeps, "queue.lua" + keeps}
+	want := []string{"annotated.lua: the annotations of t are not enforced", "replicated.lua" + keeps, "user.lua" + keeps, "queue.lua" + keeps,
+		"firing.lua: a deadline may be set to a value that never fires"}
 	if !slices.Equal(got, want) {
 		t.Errorf("got the warnings %q, want %q", got, want)
 	}

@@ -6,7 +6,11 @@ import (
 	"testing"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/cli/load"
+	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/test/cluster"
+	"github.com/syncsh/syncsh/luafsm"
+	"github.com/syncsh/syncsh/raft"
 	"github.com/syncsh/syncsh/scripts"
 )
 
@@ -249,5 +253,36 @@ end`
 	must(admin.ExecLua(t.Context(), "club.plans.ann = nil"))
 	b.awaitText("pending", `club:renew("bob")`)
 	b.awaitText("pending", "row")
+	b.checkNoConsoleErrors()
+}
+
+// A loaded object is held. Its timer can only be discarded, and its hold only be retried.
+func TestConsoleShowsHolds(t *testing.T) {
+	requireBrowser(t)
+	t.Parallel()
+	admin, _ := startShop(t)
+	const bell = `local Bell = object "bell"
+function Bell:init() after(0, "ring") end
+function Bell.replicated:ring() end`
+	scripts := []client.Script{{Name: "bell.lua", Source: bell}}
+	if _, _, err := admin.Deploy(t.Context(), scripts); err != nil {
+		t.Fatal(err)
+	}
+	source := luafsm.NewCurrent(luafsm.Options{})
+	batch := command.AppendBatch(nil, command.BatchHead{}, command.AppendDeploy(nil, 0, 0, scripts))
+	source.Apply(raft.Entry{Index: 1, Span: 1, Kind: raft.EntryBatch, Data: batch}, &luafsm.Results{})
+	overdue := must(load.Take(source, []string{"bell"}))
+	overdue.Plan.Replace = true
+	must(overdue.Run(t.Context(), admin))
+
+	b := browseConsole(t, newConsole(t, admin), 1280, 720, false)
+	b.visit("timers")
+	b.awaitText("failed", "its timers and rows are held")
+	if got := b.buttons("failed"); got != "Discard,Retry" {
+		t.Errorf("the timer and the hold are offered %q, expected Discard and Retry", got)
+	}
+	b.clickButton("failed", "Retry")
+	b.confirm("Retry", "Applied")
+	b.awaitText("failed-note", "None.")
 	b.checkNoConsoleErrors()
 }

@@ -27,18 +27,19 @@ function failedNote({failed, failedUnlisted}) {
   return failed.length ? "" : "None.";
 }
 
-/** @typedef {{id: number, call: string, deadline?: boolean}} Timer */
+/** @typedef {{id: number, call: string, deadline?: boolean, hold?: boolean, held?: boolean}} Timer */
 
 /** @param {Timer} timer */
 function timerActions(timer) {
   if (!cluster.mayDeploy) return [];
-  if (timer.deadline) { // a row stays due until its data changes, so it can't be discarded
-    return [{label: "Retry", timer, discard: false, note: "The overdue rows of its index fire at once.", run: confirmResolve}];
-  }
-  return [
-    {label: "Retry", timer, discard: false, note: "If its call fails again, it returns to this list.", run: confirmResolve},
-    {label: "Discard", timer, discard: true, note: "Its call will never run.", run: confirmResolve},
-  ];
+  /** @param {string} note */
+  const retry = note => ({label: "Retry", timer, discard: false, note, run: confirmResolve});
+  const discard = {label: "Discard", timer, discard: true, note: "Its call will never run.", run: confirmResolve};
+  if (timer.hold) return [retry("The hold ends, and all overdue timers and rows of its object fire at once.")];
+  if (timer.held) return [discard]; // only a retry of the hold releases it
+  // A row stays due until its data changes, so it can't be discarded.
+  if (timer.deadline) return [retry("The overdue rows of its index fire at once.")];
+  return [retry("If its call fails again, it returns to this list."), discard];
 }
 
 /** @param {{label: string, timer: Timer, discard: boolean, note: string}} action */
