@@ -36,13 +36,18 @@ function Alarms.replicated:ring(key)
   end
 end
 
---- Returns the number of rings. A row that has failed may still wait for its retry.
-function Alarms.query:audit()
-  assert(not self.problem, self.problem)
-  local rings, left = 0, 0
+function Alarms.query:rings()
+  local rings = 0
   for _, n in pairs(self.rung) do
     rings = rings + n
   end
+  return rings
+end
+
+--- Returns the number of rings. A row that has failed may still wait for its retry.
+function Alarms.query:audit()
+  assert(not self.problem, self.problem)
+  local rings, left = self:rings(), 0
   for key, row in pairs(self.rows) do
     assert(row.jammed or row.due > now() - late_most, "the row " .. key .. " has not rung")
     left = left + row.times - (self.rung[key] or 0)

@@ -232,6 +232,9 @@ func (b *backups) restore(span backup.Span) {
 			w.fail(backupIsTrue, "the restored state at index %d has digest %x, and the cluster's had %x", index, m.Digest(), want)
 		}
 		w.stats.RestoredPoints++
+		if index == between {
+			w.restoreHolding(m)
+		}
 	}
 }
 

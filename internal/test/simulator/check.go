@@ -24,6 +24,7 @@ const (
 	exactlyOnce      check = "exactly once"
 	indexesRight     check = "an index answers as a scan does"
 	deadlinesFire    check = "each deadline fires once"
+	holdsLast        check = "nothing that is held fires before its retry"
 	loadsWhole       check = "a load brings its timers, at a higher index"
 	answersRight     check = "answers"
 	linearizable     check = "linearizable reads"

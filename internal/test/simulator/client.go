@@ -42,17 +42,20 @@ const (
 	opDeployAlarms                   // deploy alarms.lua
 	opSetAlarms                      // alarms:set()
 	opAudit                          // alarms:audit(), read once the cluster has healed
+	opRetry                          // retry all timers
+	opPoke                           // guest:poke()
+	opGuestFired                     // guest:fired()
 )
 
 func (k opKind) String() string {
 	return [...]string{"?", "counter:inc", "ledger:add", "counter:get", "ledger:get", "ledger:count", "deploy", "snapshot", "transfer", "member", "open",
 		"ledger:later", "ledger:revision", "ledger:rings", "setting", "user", "load", "guest:rings", "reindex", "catalog:shuffle",
-		"deploy alarms", "alarms:set", "alarms:audit"}[k]
+		"deploy alarms", "alarms:set", "alarms:audit", "retry all", "guest:poke", "guest:fired"}[k]
 }
 
 func (k opKind) writes() bool { return k == opInc || k == opAdd || k == opLater }
 func (k opKind) reads() bool {
-	return slices.Contains([]opKind{opCounter, opLedger, opCount, opRevision, opRings, opGuestRings, opAudit}, k)
+	return slices.Contains([]opKind{opCounter, opLedger, opCount, opRevision, opRings, opGuestRings, opAudit, opGuestFired}, k)
 }
 
 // outcome is the result of a request as its client sees it.

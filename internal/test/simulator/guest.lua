@@ -14,3 +14,17 @@ function Ledger.replicated:unpack()
     cancel(self.ids[i])
   end
 end
+
+--- Sets a timer that is younger than the load.
+function Ledger.replicated:poke()
+  after(0.1, "poked")
+end
+
+function Ledger.replicated:poked()
+  self.pokes = (self.pokes or 0) + 1
+end
+
+--- Returns the number of timers that have fired since the load, apart from unpack.
+function Ledger.query:fired()
+  return self.rung + (self.pokes or 0)
+end

@@ -80,6 +80,7 @@ type modelState struct {
 	counter, ledger int64
 	revision        int64 // revision of ledger.lua
 	later           int64 // number of ledger:later calls applied
+	guestHeld       bool  // a load holds the guest
 }
 
 type configAt struct {
@@ -239,7 +240,13 @@ func (h *history) extend(e raft.Entry) {
 		}
 		switch c.Kind {
 		case command.Load:
+			loads := h.w.stats.Loads
 			h.loadCodes[h.top()+1] = h.loadStep(payload)
+			if h.w.stats.Loads > loads {
+				state.guestHeld = h.version >= command.HoldsMachineVersion
+			}
+		case command.TimersAfter:
+			state.guestHeld = false
 		case command.Tick:
 			h.expireLoad()
 		}
@@ -291,7 +298,7 @@ func (h *history) caller(user string, c command.Head) *op {
 		}
 		h.opened(id, user)
 		return nil
-	case c.Kind == command.Tick, c.Kind == command.Load, namesNoOp(c):
+	case c.Kind == command.Tick, c.Kind == command.Load, c.Kind == command.TimersAfter, namesNoOp(c):
 		return nil
 	case !c.In:
 		return h.ops[c.Serial-1]
@@ -344,6 +351,9 @@ func (h *history) answered(o *op, res command.Result) outcome {
 	}
 	if o.kind == opDeployAlarms || o.kind == opSetAlarms || o.kind == opAudit {
 		return h.alarmsAnswered(o, res)
+	}
+	if o.kind == opRetry || o.kind == opPoke || o.kind == opGuestFired {
+		return h.holdsAnswered(o, res)
 	}
 	s := &h.w.stats
 	switch res.Code {

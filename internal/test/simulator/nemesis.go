@@ -48,6 +48,7 @@ func (w *world) nemesis() {
 	w.every(2*time.Second, func() { w.anyMember().losePeerLater(w.anyMember().id) })
 	if w.hasLoads() {
 		w.scheduleLoads()
+		w.scheduleHolds()
 	}
 	if w.hasIndexes() {
 		w.scheduleIndexes()
@@ -276,6 +277,7 @@ func (w *world) heal() {
 		w.stats.Effects = effects // calls made after the fault phase do not count towards effectsMin
 	}
 	w.abortLoad()
+	w.releaseGuest()
 	w.runUntil(w.Now + 5*time.Second) // let the last deadlines expire
 	w.backupsCatchUp()
 	w.oldFilesExpire()

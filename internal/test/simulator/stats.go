@@ -38,6 +38,9 @@ type stats struct {
 	WaitingDeploys   int `done:"deploys that had to wait for their indexes"`
 	Duplicates       int `done:"calls and deploys that a unique index refused"`
 	Deadlines        int `done:"deadlines of rows fired and checked"`
+	HeldReads        int `done:"reads of a loaded object that was held"`
+	HeldTimers       int `done:"timers held by a restore, and then released"`
+	HeldRows         int `done:"rows held by a restore, and then released"`
 	EarlyCommits     int `done:"commits of loads that preceded their skip"`
 	Skips            int `done:"entries that skip indexes"`
 	NoLeader         int `done:"answers: no leader"`
