@@ -107,6 +107,9 @@ func newPast(files *files) *Past {
 	return &Past{files: files, memo: new(luafsm.Memo)}
 }
 
+// SetMemo makes the replays share compiled scripts with other machines, for the tests of other packages.
+func (p *Past) SetMemo(memo *luafsm.Memo) { p.memo = memo }
+
 // checkLogReachesSnapshot adds a warning to Doubts if the newest snapshot is ahead of the log.
 func (p *Past) checkLogReachesSnapshot() {
 	n := len(p.files.Snapshots)

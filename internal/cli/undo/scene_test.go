@@ -20,6 +20,7 @@ import (
 	"github.com/syncsh/syncsh/internal/history/undo"
 	"github.com/syncsh/syncsh/internal/server/node"
 	"github.com/syncsh/syncsh/internal/test/cluster"
+	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/persist"
 )
 
@@ -30,6 +31,9 @@ type scene struct {
 	client *client.Client
 }
 
+// compiled spares the nodes and the replays of all tests compiling the same scripts again.
+var compiled = new(luafsm.Memo)
+
 func newScene(t *testing.T, nodes int) *scene {
 	return newSceneWith(t, nodes, persist.History{Bytes: 1 << 30})
 }
@@ -39,6 +43,7 @@ func newSceneWith(t *testing.T, nodes int, history persist.History) *scene {
 	s.Cluster = cluster.Start(t, nodes, func(_ int, cfg *node.Config) {
 		cfg.Data, cfg.FS, cfg.History = "data", persist.NewMemFS(), history
 		cfg.Single = nodes == 1
+		cfg.SetMemo(compiled)
 	})
 	s.AwaitHealthy()
 	s.client = s.Dial(client.Config{})
@@ -146,6 +151,7 @@ func (s *scene) options(indexes ...uint64) Options {
 		FS:          s.Configs[0].FS,
 		FreeMemory:  func() int64 { return math.MaxInt64 },
 		SpareMemory: func() int64 { return math.MaxInt64 },
+		memo:        compiled,
 	}
 }
 

@@ -67,6 +67,7 @@ func TestUndoWithSlowDisksAndADistantCommand(t *testing.T) {
 		s.Cluster = cluster.Start(t, 3, func(i int, cfg *node.Config) {
 			disks = append(disks, fault.NewDisk(persist.NewMemFS(), uint64(i)))
 			cfg.Data, cfg.FS, cfg.History = "data", disks[i], persist.History{Bytes: 1 << 30}
+			cfg.SetMemo(compiled)
 		})
 		s.AwaitHealthy()
 		s.client = s.Dial(client.Config{})
