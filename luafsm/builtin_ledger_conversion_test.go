@@ -3,6 +3,7 @@ package luafsm
 import (
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -21,6 +22,15 @@ func oldLedger(t *testing.T, payments int) *rig {
 		r.mustExec(fmt.Sprintf(`for i = %d, %d do ledger:transfer("a 1", "b", 5, "key" .. i) end`, first, min(first+perCall-1, payments)))
 	}
 	return r
+}
+
+// refundedBeforeReversal matches the field refunded of a reversed payment, which has come to include the reversal.
+var refundedBeforeReversal = regexp.MustCompile(`refunded=\d+,(reversed=true)`)
+
+// comparableResult removes from a result what has changed since release 0.17.
+func comparableResult(result string) string {
+	result = strings.TrimSuffix(result, " or was undone")
+	return refundedBeforeReversal.ReplaceAllString(withoutCode(result), "$1")
 }
 
 // Before, during and after its conversion, a ledger returns what that of release 0.17 does.
@@ -56,7 +66,7 @@ func TestConversionChangesNoResult(t *testing.T) {
 				`statement("a 1", 3)`,
 			}
 			source := "return ledger:" + calls[rng.IntN(len(calls))]
-			if got, want := withoutCode(converted.exec(source)), withoutCode(old.exec(source)); got != want {
+			if got, want := comparableResult(converted.exec(source)), comparableResult(old.exec(source)); got != want {
 				t.Fatalf("seed %d, step %d: %s gives %s, and gave %s", seed, step, source, got, want)
 			}
 			if converted.mustExec("return ledger.unconverted ~= nil") == "true" {
@@ -94,6 +104,38 @@ func TestConversionAtAFullQuota(t *testing.T) {
 	r.runFor(1000)
 	r.expect("the rows", r.mustExec("return table.size(ledger.payments), ledger.unconverted"), "1201 nil")
 	r.expect("the timers", r.timerCounts(), "0 pending, 0 failed, 0 evicted")
+	if after := r.m.Usage().Bytes; after > before {
+		t.Errorf("the state has grown from %d to %d bytes", before, after)
+	}
+}
+
+// The refunds and reversals of release 0.19 get their present form in batches, also at a full quota. The sums by tag are then right.
+func TestRefundsAreRevisedAtAFullQuota(t *testing.T) {
+	effort.Long(t)
+	r := newRig(t)
+	r.mustDeploy("ledger.lua", ledgerWithoutCorrections(t))
+	r.mustExec(`ledger:open("a") ledger:open("b") ledger:deposit("a", 1e9, "start")`)
+	const calls, perCall = 6, 150
+	for call := range calls {
+		r.mustExec(fmt.Sprintf(`for i = %d, %d do
+  ledger:transfer("a", "b", 900, "sale" .. i, {tag = "plans"}) ledger:refund("sale" .. i, 100, "part" .. i)
+  ledger:transfer("a", "b", 900, "wrong" .. i, {tag = "plans"}) ledger:reverse("wrong" .. i)
+  ledger:withdraw("a", 70000, "out" .. i) ledger:reverse("out" .. i)
+end`, call*perCall, (call+1)*perCall-1))
+	}
+	r.fillQuota()
+	r.mustDeploy("ledger.lua", script(t, "ledger.lua"))
+	before := r.m.Usage().Bytes
+	r.tick()
+	r.expect("during the revision", r.mustExec(`return ledger.unrevised ~= nil, ledger:payment("wrong899").refunded`), "true 900")
+	r.runFor(1000)
+	r.expect("the timers", r.timerCounts(), "0 pending, 0 failed, 0 evicted")
+	r.expect("the sums", r.mustExec(`local gross, refunded, refunds = 0, 0, 0
+for _, row in pairs(ledger.payments) do
+  if row.tag == "plans" then gross, refunded = gross + row.amount, refunded + row.refunded end
+  if row.refund_tag == "plans" then refunds = refunds + row.amount end
+end
+return ledger.unrevised, gross, refunded, refunds`), fmt.Sprint("nil ", calls*perCall*1800, calls*perCall*1000, calls*perCall*1000))
 	if after := r.m.Usage().Bytes; after > before {
 		t.Errorf("the state has grown from %d to %d bytes", before, after)
 	}
@@ -150,8 +192,10 @@ ledger:withdraw("a", 1, "w") ledger:reverse("w") ledger:open("c") ledger:hold("a
 		{"capture_too_large", "capture", []any{"h", 3}},
 		{"key_conflict", "refund", []any{"d", 1, "h"}},
 		{"key_conflict", "void", []any{"d"}},
-		{"invalid", "deposit", []any{"a", 0, "new"}},
-		{"invalid", "capture", []any{"h", 0}},
+		{"account_not_empty", "close", []any{"c"}},
+		{"invalid", "deposit", []any{"a", -1, "new"}},
+		{"invalid", "capture", []any{"h", -1}},
+		{"invalid", "reuse", []any{1e9}},
 		{"invalid", "hold", []any{"a", "a", 1, "new"}},
 		{"invalid", "allow", []any{"a", -1}},
 		{"invalid", "open", []any{""}},

@@ -85,7 +85,7 @@ func TestLedgerResultsOfTheLastRelease(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	for range 1500 {
 		a, b := rng.IntN(3), rng.IntN(3)
-		amount, key := rng.IntN(4), rng.IntN(40)
+		amount, key := 1+rng.IntN(3), rng.IntN(40)
 		calls := []string{
 			fmt.Sprintf(`open("a%d")`, a), fmt.Sprintf(`close("a%d")`, a), fmt.Sprintf(`known("k%d")`, key), "list()", "sum()",
 			fmt.Sprintf(`deposit("a%d", %d, "k%d")`, a, amount, key),
@@ -135,4 +135,22 @@ func BenchmarkPayments(b *testing.B) {
 		b.ReportMetric(float64(spent[2*i+1])/float64(spent[2*i]), "cpu-ratio-"+name)
 		b.ReportMetric(float64(grown[2*i+1])/float64(grown[2*i]), "bytes-ratio-"+name)
 	}
+}
+
+// BenchmarkTransfers makes 250 transfers under the script of release 0.19, and under the present one. Count their
+// instructions with cachegrind, as the difference between two values of -benchtime.
+func BenchmarkTransfers(b *testing.B) {
+	const perEntry = 250
+	run := func(b *testing.B, r *rig) {
+		for first := 0; b.Loop(); first += perEntry {
+			r.apply(transfers(first, perEntry)...)
+		}
+	}
+	b.Run("0.19", func(b *testing.B) { run(b, newLedger(b, ledgerWithoutCorrections(b), false)) })
+	b.Run("now", func(b *testing.B) { run(b, newLedger(b, script(b, "ledger.lua"), false)) })
+	b.Run("corrected", func(b *testing.B) {
+		r := newLedger(b, script(b, "ledger.lua"), false)
+		r.mustExec("ledger:correct({}, {})")
+		run(b, r)
+	})
 }

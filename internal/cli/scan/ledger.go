@@ -1,7 +1,7 @@
 package scan
 
 // The built-in ledger converts the payments of its earlier versions in the background. Until that ends, its table
-// payments lacks those in its field unconverted, so a report on it would be short.
+// payments lacks those in its field unconverted, or has refunds in an older form, so a report on it would be wrong.
 
 import (
 	"bytes"
@@ -40,14 +40,14 @@ func (s Source) Unconverted(object string) (left int, converting bool, err error
 
 // unconverted knows a ledger by its fields, so that it covers a copy of the script too.
 func unconverted(read func(command.PageQuery) (command.TablePage, error)) (left int, converting bool, err error) {
-	for _, name := range []string{"unconverted", "pages", "order", "accounts"} {
-		page, err := read(command.PageQuery{Path: command.Path{codec.AppendString(nil, name)}})
-		if err != nil || page.Scalar != nil {
+	fields := map[string]command.TablePage{}
+	for _, name := range []string{"pages", "accounts", "unconverted", "unrevised"} {
+		fields[name], err = read(command.PageQuery{Path: command.Path{codec.AppendString(nil, name)}})
+		if err != nil || fields["pages"].Scalar != nil || fields["accounts"].Scalar != nil {
 			return 0, false, err
 		}
-		if name == "unconverted" {
-			left = page.Size
-		}
 	}
-	return left, true, nil
+	unrevised := codec.NewReader(fields["unrevised"].Scalar)
+	left = int(unrevised.Number()) + fields["unconverted"].Size
+	return left, unrevised.Err() == nil || fields["unconverted"].Scalar == nil, nil
 }

@@ -15,7 +15,7 @@ import (
 // bookkeeping has the fields that a built-in object keeps in a documented table for its own use. They are written
 // like builtin.Object.Times.
 var bookkeeping = map[string][]string{
-	"ledger": {"payments.*.r1", "payments.*.r2", "payments.*.prior", "payments.*.prior_to"},
+	"ledger": {"payments.*.r1", "payments.*.r2", "payments.*.prior", "payments.*.prior_to", "payments.*.replaces"},
 }
 
 // presentBuiltIn marks the times in a grid of a built-in object, and removes its bookkeeping. It returns the number of
