@@ -583,4 +583,5 @@ function T.replicated:run() self.taken[1], self.deadlines[1] = table.remove(self
 		with:    "ok",
 		without: "script",
 	},
+	"quirkNoCorrections": {test: "TestCorrectingUndoIsAChunkInVersion17"},
 }

@@ -93,3 +93,17 @@ func TestUndoNewerThan016(t *testing.T) {
 		t.Errorf("it is logged as %x, expected %x", got, old)
 	}
 }
+
+// Decoded corrections take memory, so they count as steps against the limit of a repair.
+func TestCorrectionsCountAsSteps(t *testing.T) {
+	b := AppendUndo(codec.AppendArrayLen(codec.AppendString(nil, CorrectingUndoSource([]string{"eu"})), CorrectingUndoArgs), Undo{Indexes: []uint64{7}})
+	b = codec.AppendUints(b, 9, 1)
+	b = codec.AppendUints(codec.AppendArrayLen(b, 3), 1, 1, 1)
+	b = codec.AppendArrayLen(codec.AppendArrayLen(b, 0), 0)
+	b = codec.AppendUint(codec.AppendArrayLen(codec.AppendArrayLen(b, 1), 3), 1)
+	b = codec.AppendMapLen(codec.AppendMapLen(codec.AppendArrayLen(b, 2), 0), 0)
+	b = codec.AppendBool(codec.AppendString(codec.AppendMapLen(b, 1), "hold"), false)
+	if steps, isUndo := UndoSteps(b); !isUndo || steps != 1+2*stepsPerCorrection+1 {
+		t.Errorf("a step, two corrections and a hold count as %d steps (an undo: %v)", steps, isUndo)
+	}
+}

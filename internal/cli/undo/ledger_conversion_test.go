@@ -1,7 +1,6 @@
 package undo
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -18,36 +17,29 @@ func (s *scene) deployLedgerThatConvertsSlowly() {
 	s.deploy(ledger.Name, slow.Replace(ledger.Source))
 }
 
-// A payment from before the upgrade is taken back at each point of the conversion, which then ends with all the others.
-func TestAmendAcrossAConversion(t *testing.T) {
+// A ledger that is converting the payments of release 0.17 posts no correction until that has ended.
+func TestAmendWaitsForAConversion(t *testing.T) {
 	effort.Long(t)
-	for batches := range 7 {
-		runStories(t, []story{{fmt.Sprint("after ", batches, " more batches"), func(s *scene) {
-			s.deploy("ledger.lua", s.releasedLedger("2955ab37"))
-			s.exec("ledger:configure({statements = true})")
-			s.openStore()
-			bad := s.call("store:buy", "sword", "ann")
-			s.call("store:sell", 1, 6)
-			s.deployLedgerThatConvertsSlowly()
-			time.Sleep(time.Second + time.Duration(batches)*15*time.Second)
-			s.call("ledger:transfer", "ann", "bob", 5, "later")
-			back := s.call("ledger:transfer", "shop", "ann", 900, "back")
-			s.expectBlock(s.amending(bad), "refunds ledger:transfer")
-			s.mustUndo(s.amending(bad, back))
-			for range 2 {
-				s.expectBalances(995, 999, 1006)
-				s.expectStatement("ann", "later 995, ann 1000")
-				time.Sleep(2 * time.Minute)
-			}
-			s.expect("{ledger.kept, table.size(ledger.payments), ledger.unconverted == nil}", "[10,10,true]")
-		}}})
-	}
+	runStories(t, []story{{"a refund of an old payment", func(s *scene) {
+		s.deploy("ledger.lua", s.releasedLedger("2955ab37"))
+		s.openStore()
+		s.call("store:buy", "sword", "ann")
+		s.call("store:sell", 1, 6)
+		s.deployLedgerThatConvertsSlowly()
+		time.Sleep(time.Second)
+		bad := s.call("ledger:refund", "sale/sword", 400, "wrong")
+		s.expectRefusal(s.amending(bad), "still being converted")
+		time.Sleep(3 * time.Minute)
+		s.mustUndo(s.amending(bad))
+		s.expectBalances(100, 994, 1906)
+		s.expect(`{ledger.kept, ledger:payment("sale/sword").refunded == nil}`, "[12,true]")
+	}}})
 }
 
 // Another script's migration refunds the mistake, in the deploy that upgrades the ledger.
 func TestRefundInTheDeployOfTheLedger(t *testing.T) {
 	runStories(t, []story{{"blocks", func(s *scene) {
-		s.deploy("ledger.lua", s.releasedLedger("2955ab37"))
+		s.deploy("ledger.lua", s.releasedLedger(release019))
 		s.deploy("members.lua", `object "members"`)
 		s.openStore()
 		bad := s.call("store:buy", "sword", "ann")

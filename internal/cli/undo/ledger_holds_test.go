@@ -28,10 +28,30 @@ func TestAmendHolds(t *testing.T) {
 			bad := s.call("ledger:capture", "order", 300)
 			s.call("ledger:hold", "ann", "shop", 5, "brief", map[string]any{"timeout": 1})
 			time.Sleep(2 * time.Second)
-			s.expectText(s.textOf(s.amending(bad)), "1 hold to change", `opens: transfer 400 from "ann" to "shop", key "order"`, "!changes too")
+			s.expectText(s.textOf(s.amending(bad)), "1 hold to change", `opens: transfer 400 from "ann" to "shop", key "order"`, "!changes too", "!refuse a retry")
 			s.expect(`ledger:available("ann")`, "600")
 			time.Sleep(time.Hour)
 			s.expect(`ledger:available("ann")`, "1000")
+		}},
+		{"an undone hold refuses its retry until reuse, whether it was open, voided or captured", func(s *scene) {
+			keys := []string{"captured", "open", "voided"}
+			var bad []uint64
+			for _, key := range keys {
+				bad = append(bad, s.call("ledger:hold", "ann", "shop", 100, key))
+			}
+			bad = append(bad, s.call("ledger:void", "voided"), s.call("ledger:capture", "captured", 60))
+			report := s.mustUndo(s.amending(bad...))
+			if got := report.Ledgers[0].RefusedKeys; !slices.Equal(got, keys) {
+				s.t.Errorf("the refused keys are %q, expected %q", got, keys)
+			}
+			for _, key := range keys {
+				s.failingCall("ledger:hold", "ann", "shop", 100, key)
+			}
+			s.call("ledger:reuse", report.Index)
+			for _, key := range keys {
+				s.call("ledger:hold", "ann", "shop", 100, key)
+			}
+			s.expect(`ledger:available("ann")`, "700")
 		}},
 		{"a later call has used the money that a void has freed", func(s *scene) {
 			s.deploy("desk.lua", tryingDesk)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/persist"
+	"github.com/syncsh/syncsh/scripts"
 )
 
 const payingStore = `
@@ -121,34 +123,47 @@ func (s *scene) printed(o Options, kind string) Options {
 	return s.adding(s.accepting(), blocks[at].Choices[0].Command)
 }
 
+// release019 is the commit of the last release whose undo erased payments.
+const release019 = "e4fdf98a"
+
+// releasedLedgers has the results of releasedLedger, by commit.
+var releasedLedgers sync.Map
+
 // releasedLedger returns the ledger's script from the backup of a release.
 func (s *scene) releasedLedger(commit string) string {
+	if source, known := releasedLedgers.Load(commit); known {
+		return source.(string)
+	}
 	snapshot, err := persist.OpenSnapshotFile("../../test/release/testdata/"+commit+"/backup.snap", nil)
 	s.must(err)
 	defer snapshot.Close()
 	m, err := luafsm.Restore(snapshot, luafsm.Options{})
 	s.must(err)
 	deployed := m.Setup().Scripts()
-	return deployed[slices.IndexFunc(deployed, func(script command.Script) bool { return script.Name == "ledger.lua" })].Source
+	source := deployed[slices.IndexFunc(deployed, func(script command.Script) bool { return script.Name == "ledger.lua" })].Source
+	releasedLedgers.Store(commit, source)
+	return source
 }
 
-// A purchase is taken back with its payment, but only with --amend. The buyer pays when she buys again.
+// A purchase is taken back with its payment, but only with --amend. The buyer can pay again only after reuse.
 func TestAmend(t *testing.T) {
 	runLedgerStories(t, []story{{"a purchase", func(s *scene) {
 		bad := s.call("store:buy", "sword", "ann")
 		s.call("ledger:transfer", "ann", "bob", 5, "later")
 		s.expectText(s.textOf(s.accepting(bad)),
-			`transfer 900 from "ann" to "shop", key "sale/sword"`, `"ann"  95 -> 995 (+900)`, "late retry", "!ledger.")
+			`transfer 900 from "ann" to "shop", key "sale/sword"`, `"ann"  95 -> 995 (+900)`, `1 key will refuse a retry: "sale/sword"`, "!ledger.")
 		report := s.mustUndo(s.printed(s.accepting(bad), "built_in"))
 		s.expectBalances(995, 1005, 1000)
 		s.expect("store.listed.sword", "900")
-		s.expectStatement("ann", "later 995, ann 1000")
+		s.expectStatement("ann", "sale/sword 995, later 95, sale/sword 100, ann 1000")
 		if got := fmt.Sprint(report.Ledgers[0].Accounts); got != `["ann"  95 -> 995 (+900) "shop"  1900 -> 1000 (-900)]` {
 			s.t.Errorf("the net effects are %s", got)
 		}
 		if logged := s.logged(report.Index); !slices.Equal(logged.Amend, []string{"ledger"}) {
 			s.t.Errorf("the log has %+v, which would not stop an older release", logged)
 		}
+		s.failingCall("store:buy", "sword", "ann")
+		s.call("ledger:reuse", report.Index)
 		s.call("store:buy", "sword", "ann")
 		s.mustUndo(s.amending(bad))
 		s.expectBalances(95, 1005, 1900)
@@ -163,8 +178,8 @@ func TestAmendedLedgers(t *testing.T) {
 			s.call("store:sell", 1, 300)
 			o := s.amending(bad)
 			o.AllChanges = true
-			if changes := s.mustUndo(o).Changes; len(changes) > 7 {
-				s.t.Errorf("the repair sets %d values, expected at most 7", len(changes))
+			if changes := s.mustUndo(o).Changes; len(changes) > 0 {
+				s.t.Errorf("the repair sets %v, expected only a correction", changes)
 			}
 			values, err := s.client.Call(s.t.Context(), "ledger", "transfer", "bob", "shop", 1, "s300")
 			s.must(err)
@@ -187,12 +202,12 @@ func TestAmendedLedgers(t *testing.T) {
 			time.Sleep(40 * time.Second)
 			s.call("ledger:deposit", "ann", 5, "later")
 			time.Sleep(40 * time.Second)
-			s.expectText(s.textOf(s.amending(bad)), "1 payment to take back", "!late retry", "repaired")
+			s.expectText(s.textOf(s.amending(bad)), "1 payment to take back", "!refuse a retry", "!reuse", "repaired")
 			s.expectBalances(1005, 1000, 1000)
-			s.expectStatement("ann", "later 1005")
+			s.expectStatement("ann", "sale/sword 1005, later 105")
 		}},
 		{"get back the accounts that a chunk has wiped", func(s *scene) {
-			s.mustUndo(s.amending(s.exec("ledger.accounts, ledger.payments, ledger.pages, ledger.last = {}, {}, {}, 1")))
+			s.mustUndo(s.amending(s.exec("ledger.accounts, ledger.payments, ledger.pages, ledger.newest = {}, {}, {}, 1")))
 			s.call("ledger:deposit", "ann", 5, "later")
 			s.expectBalances(1005, 1000, 1000)
 			s.expectStatement("ann", "later 1005, ann 1000")
@@ -202,7 +217,7 @@ func TestAmendedLedgers(t *testing.T) {
 			s.expectText(s.textOf(s.accepting(repair)), `only without the mistake: transfer 900`, "blocked")
 			s.mustUndo(s.amending(repair))
 			s.expectBalances(100, 1000, 1900)
-			s.expectStatement("ann", "sale/sword 100, ann 1000")
+			s.expectStatement("ann", "sale/sword 100, sale/sword 1000, sale/sword 100, ann 1000")
 		}},
 		{"need no second --amend when an older mistake is undone", func(s *scene) {
 			older := s.accepting(s.call("bank:add", "ann", 5))
@@ -235,7 +250,7 @@ func TestAmendedLedgers(t *testing.T) {
 			chunk := s.expectRefusal(o, "blocked").Blocks[0]
 			o.Indexes = append(o.Indexes, chunk.Indexes...)
 			s.mustUndo(o)
-			s.expectStatement("ann", "f3+ 993, f3 994, between 997, f2+ 996, f2 997, ann 1000")
+			s.expectStatement("ann", "f3+ 993, f3 994, f2+ 997, f2 998, between 1001, ann 1000")
 			s.expectBalances(993, 1000, 1006)
 		}},
 		{"are named one by one", func(s *scene) {
@@ -250,28 +265,41 @@ func TestAmendedLedgers(t *testing.T) {
 	})
 }
 
-// The oldest and the last release's ledgers are amended with the scripts that they have.
-func TestAmendWithReleasedScripts(t *testing.T) {
+// The ledger of release 0.18 or 0.19 is amended after the deploy that the refusal names, also for a mistake from before.
+func TestAmendAfterAnUpgrade(t *testing.T) {
 	effort.Long(t)
-	for _, commit := range []string{"93d06b2", "43f029f8", "2955ab37"} {
+	for _, commit := range []string{"d3f7f583", release019} {
 		runStories(t, []story{{commit, func(s *scene) {
 			s.deploy("ledger.lua", s.releasedLedger(commit))
 			s.openStore()
-			first := s.call("ledger:transfer", "ann", "bob", 60, "wrong")
+			bad := s.call("ledger:transfer", "ann", "bob", 60, "wrong")
 			s.call("ledger:transfer", "bob", "shop", 10, "later")
-			s.mustUndo(s.amending(first))
-			s.expectBalances(1000, 990, 1010)
-			s.expect("{ledger.keys_count, table.size(ledger.keys), table.size(ledger.order)}", "[4,4,4]")
-
-			second := s.call("store:buy", "sword", "ann")
-			if commit != "2955ab37" {
-				s.expectText(s.textOf(s.accepting(second)), "ledger:reverse(key) (after 'syncsh deploy ledger')")
-			}
+			s.expectAdvice(s.accepting(bad), "built_in ledger", "first run 'syncsh deploy ledger'", "machine version")
+			s.expectRefusal(s.amending(bad), "first run 'syncsh deploy ledger'")
 			cluster.DeployBuiltins(s.t, s.client, "ledger")
-			s.call("ledger:reverse", "sale/sword")
-			s.mustUndo(s.keeping(second))
-			s.failingCall("store:buy", "sword", "ann")
+			s.mustUndo(s.amending(bad))
 			s.expectBalances(1000, 990, 1010)
+			s.expect("{ledger.kept, ledger.payments.wrong.amount}", "[6,60]")
+		}}})
+	}
+}
+
+// The ledgers of release 0.17 and earlier have no rows to compare, so a mistake from their time is reversed and kept.
+func TestAmendIsRefusedForOlderMistakes(t *testing.T) {
+	effort.Long(t)
+	for _, commit := range []string{"93d06b2", "2955ab37"} {
+		runStories(t, []story{{commit, func(s *scene) {
+			s.deploy("ledger.lua", s.releasedLedger(commit))
+			s.openStore()
+			bad := s.call("store:buy", "sword", "ann")
+			s.expectAdvice(s.accepting(bad), "built_in ledger", "its own methods", "--amend")
+			cluster.DeployBuiltins(s.t, s.client, "ledger")
+			time.Sleep(time.Second)
+			s.expectRefusal(s.amending(bad), fmt.Sprint("has not recorded the payment at index ", bad))
+			s.call("ledger:reverse", "sale/sword")
+			s.mustUndo(s.keeping(bad))
+			s.failingCall("store:buy", "sword", "ann")
+			s.expectBalances(1000, 1000, 1000)
 		}}})
 	}
 }
@@ -414,7 +442,7 @@ func TestPaymentsThatBlock(t *testing.T) {
 				s.t.Errorf("%v is advised, which would also decide on the payment", blocks[0].Choices)
 			}
 			s.mustUndo(s.printed(s.amending(bad), "pays"))
-			s.expectStatement("ann", "later 971, march 970, ann 1000")
+			s.expectStatement("ann", "march 971, wrong 1001, later 11, wrong 10, ann 1000")
 
 			s.mustUndo(s.adding(older, s.advised(older, "to this one: ")))
 			s.expectBalances(971, 1000, 1030)
@@ -463,9 +491,6 @@ func TestKeysOfUndonePayments(t *testing.T) {
 	runLedgerStories(t, []story{
 		{"make a late retry fail after reverse and --keep", func(s *scene) {
 			bad := s.call("store:buy", "sword", "ann")
-			o := s.amending(bad)
-			o.DryRun = true
-			s.expectText(s.textOf(o), "late retry of an undone payment pays again", "ledger:reverse(key) instead", "--keep ledger")
 			s.call("ledger:reverse", "sale/sword")
 			s.expectBlock(s.amending(bad), "fails ledger:reverse")
 			for range 2 {
@@ -488,10 +513,11 @@ func TestKeysOfUndonePayments(t *testing.T) {
 			s.expectText(s.textOf(s.keeping(bad)), "don't refund it again")
 			s.expectBalances(1000, 1000, 1000)
 		}},
-		{"are not advised to be reversed if they are those of refunds", func(s *scene) {
+		{"refuse a retry if they are those of refunds", func(s *scene) {
 			s.call("store:buy", "sword", "ann")
 			o := s.amending(s.call("ledger:refund", "sale/sword", 400, "wrong"))
-			s.expectText(s.textOf(o), "late retry", "!reverse(key) instead", "repaired")
+			s.expectText(s.textOf(o), `will refuse a retry: "wrong"`, "repaired")
+			s.failingCall("ledger:refund", "sale/sword", 400, "wrong")
 			s.call("ledger:refund", "sale/sword", 900, "right")
 			s.expectBalances(1000, 1000, 1000)
 		}},
@@ -501,14 +527,6 @@ func TestKeysOfUndonePayments(t *testing.T) {
 			s.expectText(s.textOf(s.keeping(bad)), keptKey, `key "sale/sword"`, "reverse that refund too", "!ledger.")
 			s.exec(`ledger:reverse("sale/sword") ledger:reverse("refund")`)
 			s.failingCall("store:buy", "sword", "ann")
-			s.expectBalances(1000, 1000, 1000)
-		}},
-		{"are not advised to be reversed without their refunds", func(s *scene) {
-			bad := s.call("store:buy", "sword", "ann")
-			s.call("ledger:transfer", "shop", "ann", 900, "refund")
-			s.expectText(s.textOf(s.accepting(bad)), "ledger:reverse(key) instead", "reverse that refund too")
-			s.exec(`ledger:reverse("sale/sword") ledger:reverse("refund")`)
-			s.mustUndo(s.keeping(bad))
 			s.expectBalances(1000, 1000, 1000)
 		}},
 		{"get no advice from --keep once --amend has taken them back", func(s *scene) {
@@ -528,12 +546,13 @@ func TestKeysOfUndonePayments(t *testing.T) {
 			s.call("store:charge", "march")
 			s.expectText(s.textOf(s.keeping(bad)), keptKey, `key "march"`, "repaired")
 		}},
-		{"are freed after an undo that kept them, only if that undo and the refunds are taken back", func(s *scene) {
+		{"are undone after an undo that kept them, only if that undo and the refunds are taken back", func(s *scene) {
 			bad := s.call("store:buy", "sword", "ann")
 			refund := s.call("ledger:transfer", "shop", "ann", 400, "partial refund")
 			s.mustUndo(s.keeping(bad))
 			s.mustUndo(s.adding(s.amending(refund), s.advised(s.amending(bad), "and these: ")))
 			s.expectBalances(1000, 1000, 1000)
+			s.call("ledger:reuse", "sale/sword")
 			s.call("store:buy", "sword", "ann")
 			s.expectBalances(100, 1000, 1900)
 		}},
@@ -563,17 +582,13 @@ func TestAmendIsRefused(t *testing.T) {
 			s.expectRefusal(o, "contradicts --keep")
 		}},
 	})
-	runStories(t, []story{{"for a copy that stores its payments elsewhere", func(s *scene) {
-		s.deploy("ledger.lua", s.releasedLedger("2955ab37"))
-		s.exec("ledger.order = nil")
-		s.expectRefusal(s.amending(s.call("ledger:open", "eve")), "lacks the field order")
-	}}})
-	for edit, format := range map[string]string{
-		"adds a word":        `"EUR %s %d %d %s %s", kind`,
-		"decorates accounts": `"%s %d %d @%s %s", kind`,
+	for edit, fields := range map[string]string{
+		"stores no accounts": `amount = amount, at = now(), r1 = here`,
+		"decorates accounts": `amount = amount, from = "@" .. from, to = to, at = now(), r1 = here`,
 	} {
-		runStories(t, []story{{"for a copy that " + edit + " to its records, which --keep gets past", func(s *scene) {
-			s.deploy("ledger.lua", strings.Replace(s.releasedLedger("0676f8ce"), `"%s %d %d %s %s", kind`, format, 1))
+		runStories(t, []story{{"for a copy that " + edit + " in its rows, which --keep gets past", func(s *scene) {
+			ledger, _ := scripts.Get("ledger.lua")
+			s.deploy(ledger.Name, strings.Replace(ledger.Source, `amount = amount, from = from, to = to, at = now(), r1 = here`, fields, 1))
 			s.openStore()
 			bad := s.call("store:buy", "sword", "ann")
 			s.call("ledger:transfer", "shop", "ann", 900, "refund")

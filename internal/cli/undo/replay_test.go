@@ -584,11 +584,21 @@ function M.replicated:finish() local row = table.remove(self.open, 1) self.done[
 			}{{"state_bytes", 50_000, 0}, {"call_bytes", 1 << 16, 1 << 26}, {"deploy_instructions", 10_000, 1e7}, {"message_bytes", 1 << 12, 1 << 26}} {
 				s.must(s.client.SetSetting(s.t.Context(), limit.setting, limit.low))
 				s.call("bank:bill", limit.setting, "ann") // the replay runs it although its own state exceeds the quota
-				s.expectRefusal(s.options(bad), "raise the setting "+limit.setting)
+				s.expectRefusal(s.options(bad), "it fits after 'syncsh settings "+limit.setting)
 				s.must(s.client.SetSetting(s.t.Context(), limit.setting, limit.high))
 			}
 			s.mustUndo(s.options(bad))
 			s.expect("table.size(bank.bills)", "2004")
+		}},
+		{"beyond several limits name all their settings at once, with values that suffice", func(s *scene) {
+			s.exec(`for n = 1, 2000 do bank.bills[n] = {note = string.rep("x", 100) .. n} end`)
+			bad := s.exec("bank.bills = {}")
+			for setting, low := range map[string]float64{"state_bytes": 50_000, "call_bytes": 1 << 16, "deploy_instructions": 10_000, "message_bytes": 1 << 12} {
+				s.must(s.client.SetSetting(s.t.Context(), setting, low))
+			}
+			s.expectText(s.raiseAsAdvised(s.options(bad)), "call_bytes deploy_instructions message_bytes state_bytes")
+			s.mustUndo(s.options(bad))
+			s.expect("table.size(bank.bills)", "2000")
 		}},
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -314,4 +315,22 @@ func (w planWatcher) Write(line []byte) (int, error) {
 		w()
 	}
 	return len(line), nil
+}
+
+var advisedSetting = regexp.MustCompile(`'syncsh settings (\w+) (\d+)'`)
+
+// raiseAsAdvised runs an undo that must be refused for its size before it asks for consent, and raises the settings that
+// the error names. It returns their names, sorted.
+func (s *scene) raiseAsAdvised(o Options) string {
+	s.t.Helper()
+	o.Confirm = func() error { return errNotConfirmed }
+	var names []string
+	for _, match := range advisedSetting.FindAllStringSubmatch(s.advised(o, "it fits after "), -1) {
+		value, err := strconv.ParseFloat(match[2], 64)
+		s.must(err)
+		s.must(s.client.SetSetting(s.t.Context(), match[1], value))
+		names = append(names, match[1])
+	}
+	slices.Sort(names)
+	return strings.Join(names, " ")
 }

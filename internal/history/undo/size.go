@@ -37,6 +37,10 @@ const (
 	// exists twice.
 	writeBytes = 180
 	touchBytes = 350
+
+	// A correction is decoded as a table, becomes a row with an id and a place in a page, and changes the row that it
+	// cancels, two balances and two statements. Ending a hold takes no more.
+	correctionBytes = 3*(tableBytes+touchBytes) + 8*writeBytes + 24*valueBytes
 )
 
 // measure returns the size of the repair. The comparison must be up to date.
@@ -44,6 +48,22 @@ func (r *Replay) measure() *repairSize {
 	size := new(repairSize)
 	size.addPaths(&r.damaged, r.repaired.Objects(), 1)
 	return size
+}
+
+// addCorrections counts one call of correctMethod.
+func (z *repairSize) addCorrections(c ledgerCorrection) {
+	for _, d := range c.payments {
+		for _, w := range []row{d.was, d.is} {
+			if w.exists() {
+				z.encoded += int64(len("key") + len("amount") + len(w.callerKey) + len(w.From) + len(w.To) + len(w.tag) + len(w.returns()))
+				z.decoded += correctionBytes
+			}
+		}
+	}
+	for key := range c.holds {
+		z.encoded += int64(len(key))
+		z.decoded += correctionBytes
+	}
 }
 
 // addPaths counts the steps for the damaged paths below a table, whose keys are at the given depth.

@@ -71,3 +71,16 @@ func TestComparisonStopsWithoutMemory(t *testing.T) {
 		}
 	}
 }
+
+// Corrections count like steps: their measured size is below their encoding, and they need memory.
+func TestCorrectionsAreMeasured(t *testing.T) {
+	wrong := row{entry: entry{Move: Move{Amount: 30, From: "ann", To: "shop"}, tag: "books"}, id: "order/1", callerKey: "order/1"}
+	right := wrong
+	right.Amount = 20
+	c := ledgerCorrection{payments: []*difference{{pair: pair{was: wrong, is: right}}}, holds: map[string]bool{"order/2": false}}
+	var size repairSize
+	size.addCorrections(c)
+	if encoded := int64(len(c.appendArguments(nil))); size.encoded > encoded || size.encoded < encoded/3 || size.toTry() < 3*correctionBytes {
+		t.Errorf("measured %d bytes, and %d to try them, for two corrections and a hold of %d bytes", size.encoded, size.toTry(), encoded)
+	}
+}

@@ -30,7 +30,7 @@ var variables = []struct {
 	{regexp.MustCompile(`\b([0-9a-f]{32}|[0-9a-f]{16})\b`), `[0-9a-f]+`}, // a cluster, node or session
 	{regexp.MustCompile(`\b([0-9a-f]{8}@\d+)`), `[0-9a-f]+@\d+`},         // a digest
 	{regexp.MustCompile(`\bterm (\d+)`), `\d+`},
-	{regexp.MustCompile(`\b(?:[iI]ndex(?:es)?"?[:= ] ?|undoing |commit |applied )(\d+)(?: to (\d+))?`), indexPattern},
+	{regexp.MustCompile(`\b(?:[iI]ndex(?:es)?"?[:= ] ?|undoing |ledger reuse |commit |applied )(\d+)(?: to (\d+))?`), indexPattern},
 	{regexp.MustCompile(`(\d+) +` + timePattern), indexPattern},    // a call in the history
 	{regexp.MustCompile(`^(\d+) +\S+ (?:=|emits) `), indexPattern}, // a line of syncsh watch
 	{regexp.MustCompile(`^ +(\d+)  transfer `), indexPattern},      // a payment that undo takes back
