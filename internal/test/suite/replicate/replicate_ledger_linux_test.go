@@ -1,14 +1,19 @@
 package replicate
 
 import (
+	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/sleep"
 	"github.com/syncsh/syncsh/internal/test/nodetest"
 	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/persist"
@@ -62,6 +67,53 @@ func TestReportsOnALedgerAreNeverShort(t *testing.T) {
 	w.Syncsh("deploy", "ledger")
 	w.once(0, "3000 written", "ledger.payments")
 	w.pg.expect(`select sum(amount), min("to"), pg_typeof(min(amount)) from ledger.payments`, "6000|ann|bigint")
+}
+
+const bookshop = `local Shop = object "shop"
+function Shop:init() self.price = 20 end
+function Shop.replicated:set_price(price) self.price = price end
+function Shop.replicated:sell(key) ledger:transfer("ann", "till", self.price, key, {tag = "books"}) end`
+
+// A wrong price is repaired on three nodes while customers buy. No row changes its amount, and the plain sums are right, both
+// in SQL and in a copy that has followed the mistake and its repair.
+func TestWrongPriceIsRepairedUnderTraffic(t *testing.T) {
+	w := newWarehouse(t, 3).start(`object "unused"`)
+	w.Syncsh("deploy", "ledger")
+	w.deploy(bookshop)
+	w.Syncsh("exec", `ledger:open("ann") ledger:open("till") ledger:deposit("ann", 1e9, "top-up") shop:sell("first") ledger:refund("first", 5, "torn")`)
+	w.follow("ledger.payments")
+
+	var sales atomic.Int64
+	stop := nodetest.InBackground(t, func(ctx context.Context) {
+		for sleep.For(ctx, 20*time.Millisecond) {
+			if _, _, err := w.call("shop", "sell", fmt.Sprint("order/", sales.Load())); err != nil {
+				t.Errorf("a customer's purchase has failed: %v", err)
+			}
+			sales.Add(1)
+		}
+	})
+	awaitSales := func() {
+		enough := sales.Load() + 10
+		w.Await("ten more sales", func() bool { return sales.Load() >= enough })
+	}
+	awaitSales()
+	mistake, _, err := w.call("shop", "set_price", 200)
+	nodetest.NoError(t, err)
+	awaitSales()
+	w.Syncsh("undo", fmt.Sprint(mistake), "--amend", "ledger", "--data", w.Nodes[1].Data, "--yes")
+	awaitSales()
+	stop()
+
+	gross := 20 * (sales.Load() + 1)
+	const byTag = `select tag, sum(amount), sum(refunded) from ledger.payments where tag is not null group by tag`
+	w.awaitSame(byTag)
+	w.pg.expect(byTag, fmt.Sprintf("books|%d|5", gross))
+	w.awaitSame(`select "to", sum(amount), count(*), count(undoes), count(undone) from ledger.payments group by "to"`)
+	w.pg.expect(`select count(*) >= 10, min(amount), max(amount) from ledger.payments where undone is not null`, "t|200|200")
+	if got, want := strings.TrimSpace(w.Syncsh("call", "ledger", "balance", "till")), fmt.Sprint(gross-5); got != want {
+		t.Errorf("the till has %s, want %s", got, want)
+	}
+	w.AwaitEqual(3)
 }
 
 func TestCopyKeepsATableThatTheSchemaHasLost(t *testing.T) {
