@@ -172,10 +172,7 @@ func (b books) randomCall(rng *rand.Rand, key string, upgraded bool) (booksCall,
 func TestAmendedHoldsEqualAModel(t *testing.T) {
 	effort.Long(t)
 	reached := map[string]bool{}
-	for seed := range max(effort.Pick(12, 18, 60), *onlySeed+1) {
-		if *onlySeed >= 0 && seed != *onlySeed {
-			continue
-		}
+	for seed := range effort.EachSeed[int](t, 12, 18, 60) {
 		memnet.Run(t, fmt.Sprint("seed ", seed), func(t *testing.T) {
 			s, rng := newScene(t, 1), rand.New(rand.NewPCG(uint64(seed), 5))
 			s.deploy("ledger.lua", s.releasedLedger("d3f7f583"))
@@ -236,7 +233,7 @@ func TestAmendedHoldsEqualAModel(t *testing.T) {
 		})
 	}
 	for _, what := range []string{"an undone hold", "an undone capture", "an undo across the upgrade", "a blocking capture", "a blocking transfer", "a debt"} {
-		if *onlySeed < 0 && !reached[what] {
+		if !effort.SeedsChosen() && !reached[what] {
 			t.Errorf("no seed has reached %q: %v", what, reached)
 		}
 	}

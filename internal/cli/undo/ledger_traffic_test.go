@@ -18,10 +18,7 @@ import (
 func TestAmendUnderTrafficAndALeaderKill(t *testing.T) {
 	effort.Long(t)
 	interrupted := 0
-	for seed := range max(effort.Pick(4, 8, 200), *onlySeed+1) {
-		if *onlySeed >= 0 && seed != *onlySeed {
-			continue
-		}
+	for seed := range effort.EachSeed[int](t, 4, 4, 20) {
 		memnet.Run(t, fmt.Sprint("seed ", seed), func(t *testing.T) {
 			s := newBusyScene(t)
 			cluster.DeployBuiltins(t, s.client, "ledger")
@@ -61,7 +58,7 @@ func TestAmendUnderTrafficAndALeaderKill(t *testing.T) {
 			s.expect(`ledger:known("wrong")`, "false")
 		})
 	}
-	if *onlySeed < 0 && interrupted == 0 {
+	if !effort.SeedsChosen() && interrupted == 0 {
 		t.Error("no seed has killed the leader before the undo ended")
 	}
 }

@@ -73,10 +73,7 @@ func (p *pair) tryUndo(o Options) *Report {
 func TestUndoOfARunEqualsACleanCluster(t *testing.T) {
 	effort.Long(t)
 	reached := map[string]int{}
-	for seed := range max(effort.Pick(12, 20, 150), *onlySeed+1) {
-		if *onlySeed >= 0 && seed != *onlySeed {
-			continue
-		}
+	for seed := range effort.EachSeed[int](t, 12, 20, 150) {
 		memnet.Run(t, fmt.Sprint("seed ", seed), func(t *testing.T) {
 			p := &pair{real: newScene(t, 1), clean: newScene(t, 1), rng: rand.New(rand.NewPCG(uint64(seed), 1))}
 			p.nextSecond()
@@ -124,7 +121,7 @@ func TestUndoOfARunEqualsACleanCluster(t *testing.T) {
 			}
 		})
 	}
-	if *onlySeed < 0 && len(reached) < 10 {
+	if !effort.SeedsChosen() && len(reached) < 10 {
 		t.Errorf("the seeds reached %v, expected both kinds of reruns, imports, duplicates and restored timers, each with and without a later undo", reached)
 	}
 }

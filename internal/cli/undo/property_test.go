@@ -1,7 +1,6 @@
 package undo
 
 import (
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -170,19 +169,14 @@ func (p *pair) mistake() Options {
 	}
 }
 
-var onlySeed = flag.Int("seed", -1, "run the property tests with this seed only")
-
 // Whenever an undo succeeds without a difference, the objects equal those of a cluster that never got the
 // mistake, also after all timers have fired. So they do with --yes, once --rerun names every call that the
 // report offers. Whenever it refuses, nothing has changed.
 func TestUndoEqualsACleanCluster(t *testing.T) {
 	effort.Long(t)
-	seeds, repaired, refused := effort.Pick(25, 50, 150), 0, 0
+	seeds, repaired, refused := effort.Seeds(25, 50, 150), 0, 0
 	imports, reruns := 0, 0
-	for seed := range max(seeds, *onlySeed+1) {
-		if *onlySeed >= 0 && seed != *onlySeed {
-			continue
-		}
+	for seed := range effort.EachSeed[int](t, seeds, seeds, seeds) {
 		memnet.Run(t, fmt.Sprint("seed ", seed), func(t *testing.T) {
 			p := &pair{real: newScene(t, 1), clean: newScene(t, 1), rng: rand.New(rand.NewPCG(uint64(seed), 0)), version: 1}
 			p.real.deploy("market.lua", market(1, "0", "1"))
@@ -222,10 +216,10 @@ func TestUndoEqualsACleanCluster(t *testing.T) {
 		})
 	}
 	t.Logf("of %d undos, %d repaired something and %d were refused", seeds, repaired, refused)
-	if *onlySeed < 0 && (repaired < seeds/5 || refused < seeds/5) {
+	if !effort.SeedsChosen() && (repaired < seeds/5 || refused < seeds/5) {
 		t.Errorf("expected at least a fifth of each")
 	}
-	if *onlySeed < 0 && (imports == 0 || reruns == 0) {
+	if !effort.SeedsChosen() && (imports == 0 || reruns == 0) {
 		t.Errorf("the repairs had %d imports and %d calls rerun by index, expected both", imports, reruns)
 	}
 }

@@ -31,6 +31,7 @@ type runner struct {
 	failedTests  int
 	failed       []unit
 	cost, budget float64 // in B
+	lacksBudget  bool    // a unit without a budget has run
 }
 
 // runAll runs every unit, even after a failure. Consecutive units run side by side, unless their lane is alone.
@@ -95,6 +96,7 @@ func (r *runner) run(u unit) bool {
 	cost := cpu.Seconds() / secondsPerB
 	r.cost += cost
 	r.budget += u.budget
+	r.lacksBudget = r.lacksBudget || u.budget == 0
 	fmt.Fprintf(r.out, "%s (%.0f s; CPU %.0f s, %s)\n", u, rec.wall.Seconds(), cpu.Seconds(), costText(cost, u.budget))
 	return err == nil
 }
@@ -180,6 +182,9 @@ func rotation(u unit) string {
 
 // finish prints the totals, and returns an error if a unit has failed.
 func (r *runner) finish() error {
+	if r.lacksBudget {
+		r.budget = 0
+	}
 	fmt.Fprintf(r.out, "in all %s; B is %.0f s of this host's CPU\n", costText(r.cost, r.budget), r.meter.secondsPerB())
 	for _, u := range r.failed {
 		fmt.Fprintf(r.out, "failed: %s\n", u.command())

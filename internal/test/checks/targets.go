@@ -32,7 +32,7 @@ var soakTargets = []target{
 	tests(3, "internal/sim/spec", "Library"),
 
 	tests(2, "internal/cli/undo", "UndoEqualsACleanCluster|UndoOfARunEqualsACleanCluster"),
-	tests(4, "internal/cli/undo", "Amended.*AModel|AmendUnderTrafficAndALeaderKill"),
+	{unit{step: "internal/cli/undo", run: "^Test(Amended.*AModel|AmendUnderTrafficAndALeaderKill)$", seeds: "40"}, 4, 1},
 	tests(1, "internal/cli/deploy", "DirectoryKeepsInstancesWorking"),
 	{unit{step: "internal/cli/deploy", run: "^TestNoPcallChangesSilently$", seeds: "1000"}, 1, 1},
 	tests(1, "internal/cli/sqlquery", "RangesEqualTheFullCopy|ShortcutEqualsTheFullCopy"),
