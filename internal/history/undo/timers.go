@@ -89,6 +89,7 @@ func (s *step) fires(timer command.TimerSet) {
 // followResolution follows an operator's command that has retried or discarded failed timers. Running it
 // again could select others, since it takes a page of them.
 func (r *Replay) followResolution(s *step) error {
+	r.repaired.MatchHolds(r.actual)
 	for _, id := range r.repaired.TimerIDs() {
 		actual, failed := r.actual.Timer(id)
 		_, wouldHaveFailed := r.repaired.Timer(id)
