@@ -10,7 +10,7 @@ function Passes.replicated:expire(id)
 end
 LUA
 ./syncsh deploy passes.lua
-./syncsh exec 'passes.rows = {stuck = {expires = 1, stuck = true}, past = {expires = 2}, soon = {expires = now() + 0.1}, later = {expires = 8e9}}'
+./syncsh exec 'passes.rows = {stuck = {expires = 1e9, stuck = true}, past = {expires = 1e9 + 1}, soon = {expires = now() + 0.1}, later = {expires = 8e9}}'
 ./syncsh eval 'while passes.expired < 2 do sleep(0.05) end'
 ./syncsh exec 'passes.rows.stuck.stuck = nil'
 ./syncsh eval 'while passes.expired < 3 do sleep(0.05) end'
@@ -20,6 +20,6 @@ LUA
 tabs:hold("guest", "hotel", 40, "room", {tag = "rooms"}) tabs:capture("room", 30) tabs:refund("room", 5, "noise")
 tabs:hold("guest", "hotel", 10, "spa") tabs:void("spa")
 tabs:hold("guest", "hotel", 10, "bar", {timeout = 0.1})
-tabs:hold("guest", "hotel", 20, "deposit", {timeout = 6e9})'
+tabs:hold("guest", "hotel", 20, "deposit", {timeout = 1e9})'
 ./syncsh eval 'while tabs:available("guest") < 55 do sleep(0.05) end'
 ./syncsh call tabs withdraw guest 56 too-much || true
