@@ -1,20 +1,15 @@
 package upgrade
 
-// This file has the commands and nodes with which the steps use an oldApplication.
+// This file has the commands with which the steps use an oldApplication.
 
 import (
-	"cmp"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 
 	"github.com/syncsh/syncsh/internal/test/nodetest"
-	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
-
-// binary returns the release that the application runs now.
-func (app *oldApplication) binary() string { return cmp.Or(app.c.CLI, nodetest.Binary) }
 
 // path returns the path of one of the application's files.
 func (app *oldApplication) path(name string) string { return filepath.Join(app.c.Dir, "files", name) }
@@ -61,66 +56,6 @@ func (app *oldApplication) quietly(args ...string) {
 func (app *oldApplication) assert(condition string) {
 	app.c.T.Helper()
 	app.quietly("eval", "assert("+condition+")")
-}
-
-// as returns the application's cluster with the login of a user, instead of the key.
-func (app *oldApplication) as(user string) *nodetest.Cluster {
-	c := *app.c
-	c.Key = ""
-	c.Env = []string{"SYNCSH_CONNECT=" + app.logins[user]}
-	return &c
-}
-
-func (app *oldApplication) addUser(name string, permissions ...string) {
-	app.logins[name] = app.c.Syncsh(append([]string{"user", "add", name}, permissions...)...)
-}
-
-// staging prepares a second cluster on the application's release, with a node for each list of flags.
-func (app *oldApplication) staging(flags ...[]string) *nodetest.Cluster {
-	t := app.c.T
-	c := &nodetest.Cluster{T: t, Dir: t.TempDir(), CLI: app.c.CLI}
-	addrs := wiretest.Addrs(t, len(flags))
-	for i, addr := range addrs {
-		p := c.Add(addr, flags[i]...)
-		p.Binary = app.binary()
-		if i > 0 {
-			p.Args = append(p.Args, "--join", addrs[0])
-		}
-	}
-	c.Env = []string{"SYNCSH_CONNECT=" + c.Connect()}
-	t.Cleanup(func() { nodetest.Finish(t, c.Nodes...) })
-	return c
-}
-
-func kill(c *nodetest.Cluster) {
-	for _, p := range c.Nodes {
-		p.Kill()
-	}
-}
-
-// awaitLog waits until a node logs a line with either text. The outcome is that line, and has failed if it is the complaint.
-func awaitLog(c *nodetest.Cluster, success, complaint string) (result outcome) {
-	c.T.Helper()
-	c.Await(success+" or "+complaint, func() bool {
-		for _, p := range c.Nodes {
-			for line := range strings.Lines(p.Log()) {
-				result = outcome{line, strings.Contains(line, complaint)}
-				if result.failed || strings.Contains(line, success) {
-					return true
-				}
-			}
-		}
-		return false
-	})
-	return result
-}
-
-// tryNode starts a new cluster of one node, and stops it after awaitLog.
-func (app *oldApplication) tryNode(success, complaint string, flags ...string) outcome {
-	c := app.staging(append([]string{"--expect", "1"}, flags...))
-	defer kill(c)
-	c.StartAll()
-	return awaitLog(c, success, complaint)
 }
 
 // mustWork fails the test if an outcome is a failure.

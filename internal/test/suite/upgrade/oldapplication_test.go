@@ -22,11 +22,11 @@ type oldApplication struct {
 	c                      *nodetest.Cluster
 	script                 string
 	destination, oldBackup string
-	logins                 map[string]string // the connection string of each user
 
 	oldLedger int    // the version of the last release's ledger
 	inventory string // what the application had stored before the upgrade
 	refusals  int    // the sales that checkAnswers has attempted
+	instances int    // the ledgers that withBooks has created
 	upgraded  bool   // the nodes and the command run this build
 
 	// A client of the last release that keeps its session through the upgrade.
@@ -43,7 +43,6 @@ func startOldApplication(t *testing.T) *oldApplication {
 		c:           c,
 		script:      "testdata/upgrade/shop.lua",
 		destination: filepath.Join(c.Dir, "backups"),
-		logins:      map[string]string{},
 	}
 	app.oldBackup = filepath.Join(app.destination, "before.snap")
 

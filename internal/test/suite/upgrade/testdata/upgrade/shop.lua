@@ -8,7 +8,7 @@ local attempts = require("attempts")
 ---@field refused integer
 ---@field prices table<string, string>
 ---@field cart? {id: string, user: string}
-local Shop = object("shop")
+local Shop = object("shop", {schema = "Shop"})
 
 function Shop:init()
   self.cards, self.stock, self.refused, self.prices = {}, {tea = 5}, 0, {}
