@@ -132,6 +132,35 @@ func TestCorrections(t *testing.T) {
 			s.expectDifference(o, "erased exec")
 			s.expectBalances(1000, 1000, 1000)
 		}},
+		{"leave no row as a chunk has edited it", func(s *scene) {
+			s.call("till:sell", "o1")
+			bad := s.exec(`local row, accounts = ledger.payments.o1, ledger.accounts
+row.amount, accounts.ann, accounts.shop = 500, accounts.ann - 480, accounts.shop + 480`)
+			s.call("till:sell", "o2") // its results differ
+			s.mustUndo(s.amending(bad))
+			s.expectSums("books", 40, 0)
+			s.expectBalances(960, 1000, 1040)
+
+			bad = s.exec(`ledger.payments.o1.tag = "games"`)
+			later := s.call("till:sell", "o3")
+			s.mustUndo(s.amending(later))
+			s.mustUndo(s.amending(bad, later))
+			s.expectSums("books", 40, 0)
+			s.expectSums("games", 0, 0)
+		}},
+		{"need consent if an overdue row may meet a refused key, which --reuse frees", func(s *scene) {
+			s.deploy("club.lua", payingClub+"\nfunction Club.replicated:renew_now(id) self:renew(id) end")
+			s.exec("ledger:configure({key_ttl = 0})")
+			o := s.amending(s.call("club:renew_now", "ann"))
+			time.Sleep(70 * time.Second)
+			o.Confirm = func() error { return errNotConfirmed }
+			s.expectText(s.textOf(o), "add --reuse", errNotConfirmed.Error())
+			o.Reuse = true
+			s.expectText(s.textOf(o), "!refuse a retry", "repaired")
+			time.Sleep(time.Second)
+			s.expect("club.plans.ann.months", "1")
+			s.expectBalances(960, 1000, 1040)
+		}},
 		{"take back a renewal that came too early, and leave its key to the right one", func(s *scene) {
 			s.deploy("club.lua", payingClub)
 			s.exec("ledger:configure({key_ttl = 0})")

@@ -24,6 +24,7 @@ type Request struct {
 	Fixes      []command.Fix // a single one applies to all deploys in Indexes
 	Keep       []Kept
 	Amend      []string // the built-in ledgers that the repair may change
+	Reuse      bool     // the payments and holds that the repair takes back may be made again at once
 
 	// Rerun and Skip list methods as prototype:method, or "exec" for chunks. They say whether ambiguous calls
 	// take effect, for which Skip has precedence. Rerun also accepts calls that would act otherwise, or
@@ -56,6 +57,7 @@ type Mistake struct {
 	deploys []uint64              // those among its indexes
 	fixed   map[uint64][]deployed // the scripts of each fix
 	keep    []Kept
+	reuse   bool
 }
 
 // Find looks up the commands of a request, and checks that they are of a kind that can be undone.
@@ -65,7 +67,7 @@ func Find(ctx context.Context, logs *history.Past, r Request) (*Mistake, error) 
 			return nil, fmt.Errorf("--amend %s contradicts --keep %s; leave out one of them", object, kept.Text)
 		}
 	}
-	m := &Mistake{keep: r.Keep, name: command.Undo{
+	m := &Mistake{keep: r.Keep, reuse: r.Reuse, name: command.Undo{
 		Indexes:      slices.Concat(r.Indexes, r.Imports),
 		Selections:   r.Selections,
 		Amend:        union(r.Amend, nil),
