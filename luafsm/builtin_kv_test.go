@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/test/effort"
 )
 
@@ -136,6 +137,7 @@ for i = 1, 20 do kv:put(i, large, 60) end`)
 			r.runFor(70_000)
 			r.loadAll(backup)
 			r.expect("the sizes after the load", r.read(), "500 500 500 500")
+			r.resolveAll(command.RetryTimers) // the load has held the object
 		},
 		"after writes that bypass the methods": func(r *rig) {
 			r.mustExec(`kv.data.k1 = "edited" kv.data.k2 = nil kv.count = kv.count - 1`)
