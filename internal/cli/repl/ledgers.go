@@ -11,6 +11,7 @@ import (
 	"github.com/syncsh/syncsh/client"
 	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/cli/scan"
+	"github.com/syncsh/syncsh/internal/cli/timers"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/sleep"
 )
@@ -30,7 +31,7 @@ func awaitLedgers(ctx context.Context, c *client.Client, scripts []command.Scrip
 	d, err := c.Describe(ctx)
 	for _, o := range d.Objects {
 		if err == nil && cmp.Or(o.Prototype, o.Name) == "ledger" {
-			err = awaitConversion(ctx, source, o.Name, w)
+			err = awaitConversion(ctx, c, source, o.Name, w)
 		}
 	}
 	switch {
@@ -43,7 +44,7 @@ func awaitLedgers(ctx context.Context, c *client.Client, scripts []command.Scrip
 	return fmt.Errorf("the scripts are deployed and the ledger serves calls, but its payments may not all be converted: %w", err)
 }
 
-func awaitConversion(ctx context.Context, source scan.Source, ledger string, w io.Writer) error {
+func awaitConversion(ctx context.Context, c *client.Client, source scan.Source, ledger string, w io.Writer) error {
 	before := -1
 	moved := time.Now()
 	printed := moved
@@ -61,6 +62,9 @@ func awaitConversion(ctx context.Context, source scan.Source, ledger string, w i
 			return fmt.Errorf("the timer %s:expire has made no progress for %v; 'syncsh timers' shows why", ledger, conversionStalled)
 		}
 		if time.Since(printed) >= migrationProgress {
+			if holds, _ := timers.Holds(ctx, c, []string{ledger}); len(holds) > 0 { // without the permission, the conversion stalls
+				return fmt.Errorf("%s is held, so it converts them only after 'syncsh timers retry %d'", ledger, holds[0].ID)
+			}
 			fmt.Fprintf(w, "%s: converting its payments, %d left\n", ledger, left)
 			printed = time.Now()
 		}

@@ -59,5 +59,6 @@ var ledgerSteps = []step{
 	ledgerStep("the field `ledger.last`", "read `ledger.newest`",
 		`print("last " .. tostring(select(2, pcall(function() return books.last end)) == 2))`, "last false",
 		`assert(books.newest == 2)`),
+	{feature: "an undo of a wrong `key_ttl`", excuse: needsUndo + "TestCorrections"},
 	{feature: "an undo after which a row's firing", excuse: needsUndo + "TestUndoOfDeadlines"},
 }

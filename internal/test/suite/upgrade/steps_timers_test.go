@@ -1,6 +1,10 @@
 package upgrade
 
-import "github.com/syncsh/syncsh/internal/test/nodetest"
+import (
+	"regexp"
+
+	"github.com/syncsh/syncsh/internal/test/nodetest"
+)
 
 const rent = `local Rent = object "rent"
 function Rent:init() self.charged = 0 end
@@ -22,7 +26,7 @@ function Letters.replicated:post(id) self.rows[id] = nil end`
 
 var timerSteps = []step{
 	{
-		feature: "`syncsh load` of objects", advice: "run `syncsh timers retry all` afterwards",
+		feature: "`syncsh load` of objects", advice: "run `syncsh timers retry ID` for each hold",
 		setUp: func(app *oldApplication) {
 			app.c.Syncsh("deploy", app.write("rent.lua", rent))
 			app.write("planned-at", app.c.Syncsh("call", "rent", "plan"))
@@ -37,7 +41,7 @@ var timerSteps = []step{
 		follow: func(app *oldApplication) {
 			app.mustWork(loadRent(app))
 			app.assert("rent.charged == 0")
-			app.c.Syncsh("timers", "retry", "all")
+			app.c.Syncsh("timers", "retry", holdID(app.c, "rent"))
 			app.c.Await("the held timer", func() bool { return app.c.Syncsh("eval", "rent.charged") == "1" })
 		},
 	},
@@ -80,4 +84,14 @@ var timerSteps = []step{
 // loadRent takes the object rent back to just before its timer fired.
 func loadRent(app *oldApplication) outcome {
 	return app.try("load", app.destination, "--at", nodetest.MustReadFile(app.c.T, app.path("planned-at")), "rent", "--replace")
+}
+
+// holdID returns the id under which syncsh timers lists the hold of an object.
+func holdID(c *nodetest.Cluster, object string) string {
+	list := c.Syncsh("timers", "--object", object)
+	found := regexp.MustCompile(`(?m)^(\d+) .*:\*\(`).FindStringSubmatch(list)
+	if found == nil {
+		c.T.Fatalf("%s is not held:\n%s", object, list)
+	}
+	return found[1]
 }

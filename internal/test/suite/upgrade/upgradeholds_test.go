@@ -7,25 +7,19 @@ import (
 
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/test/nodetest"
+	"github.com/syncsh/syncsh/luafsm"
 )
 
 // A backup of the last release keeps its machine version when this build restores it. That release would fire the
 // timer that the restore has held, so it must refuse the directory, and leave it fit for this build.
 func TestLastReleaseRefusesAHold(t *testing.T) {
-	released := nodetest.LastRelease(t)
-	if machineVersion(t, released) >= command.HoldsMachineVersion {
-		t.Skip("the last release knows the holds of objects")
-	}
-	c := nodetest.NewCluster(t, 1)
-	c.Env = []string{"SYNCSH_CONNECT=" + c.Connect()}
+	c := startReleasedNode(t)
 	node := c.Nodes[0]
+	released := node.Binary
 	script, backup := filepath.Join(c.Dir, "ticker.lua"), filepath.Join(c.Dir, "ticker.snap")
 	nodetest.WriteText(t, script, `local Ticker = object "ticker"
 function Ticker:init() self.ticks = 0 end
 function Ticker.replicated:tick() self.ticks = self.ticks + 1 after(0.001, "tick") end`)
-	node.Binary = released
-	node.MustStart(t)
-	c.Syncsh("status", "--wait", "60s")
 	c.Syncsh("deploy", script)
 	c.Syncsh("call", "ticker", "tick")
 	c.Syncsh("backup", backup)
@@ -57,4 +51,56 @@ function Ticker.replicated:tick() self.ticks = self.ticks + 1 after(0.001, "tick
 		c.Await("the timer to fire", func() bool { return c.Syncsh("eval", "ticker.ticks") != held })
 		node.Stop(t)
 	}
+}
+
+// A cluster that has yet to finish its upgrade holds nothing, so a load of overdue work needs the flag.
+func TestLoadBeforeTheUpgradeFiresNothingUnasked(t *testing.T) {
+	c := startReleasedNode(t)
+	script := filepath.Join(c.Dir, "rent.lua")
+	nodetest.WriteText(t, script, rent)
+	c.Syncsh("deploy", script)
+	load := []string{"load", c.Nodes[0].Data, "--at", c.Syncsh("call", "rent", "plan"), "rent", "--replace"}
+	for _, flag := range []string{"--dry-run", "--dry-run=false"} {
+		if got := run(c.Command(append(load, flag)...)); !got.failed || !strings.Contains(got.text, "or add --fire-overdue") {
+			t.Errorf("with %s, got %+v, want a refusal", flag, got)
+		}
+	}
+	c.Syncsh(append(load, "--fire-overdue")...)
+	c.Await("the timer to fire", func() bool { return c.Syncsh("eval", "rent.charged") == "1" })
+}
+
+// A ledger that is held can't revise its payments, so its deploy names the hold instead of waiting.
+func TestDeployOfAHeldLedgerOfRelease(t *testing.T) {
+	c := startReleasedNode(t)
+	c.Syncsh("deploy", filepath.Join(filepath.Dir(c.Nodes[0].Binary), "scripts/ledger.lua"))
+	paid := c.Syncsh("exec", `ledger:configure({key_ttl = 1}) ledger:open("ann") ledger:deposit("ann", 5, "top-up") return index()`)
+	c.Await("the key to expire", func() bool { return c.Syncsh("call", "ledger", "known", "top-up") == "false" })
+	node, restored := c.Nodes[0], filepath.Join(c.Dir, "restored")
+	node.Stop(t)
+	c.Syncsh("restore", node.Data, "--at", paid, "--data", restored, "--name", node.Name, "--addr", node.Addr)
+	node.Binary, node.Args = nodetest.Binary, []string{"node", "--name", node.Name, "--addr", node.Addr, "--data", restored}
+	node.MustStart(t)
+	c.Await("the upgrade", func() bool { s := c.Status(); return s != nil && s.Machine == luafsm.MachineVersion })
+
+	hold := holdID(c, "ledger")
+	if got := run(c.Command("deploy", "ledger")); !strings.Contains(got.text, "'syncsh timers retry "+hold+"'") {
+		t.Errorf("the deploy printed:\n%s", got.text)
+	}
+	c.Syncsh("timers", "retry", hold)
+	c.Syncsh("deploy", "ledger")
+	c.Syncsh("sql", "select count(*) from ledger.payments")
+}
+
+// startReleasedNode starts a node of the last release, if that release lacks the holds of objects.
+func startReleasedNode(t *testing.T) *nodetest.Cluster {
+	released := nodetest.LastRelease(t)
+	if machineVersion(t, released) >= command.HoldsMachineVersion {
+		t.Skip("the last release knows the holds of objects")
+	}
+	c := nodetest.NewCluster(t, 1)
+	c.Env = []string{"SYNCSH_CONNECT=" + c.Connect()}
+	c.Nodes[0].Binary = released
+	c.StartAll()
+	c.Syncsh("status", "--wait", "60s")
+	return c
 }
