@@ -630,7 +630,7 @@ func TestRehearsalInSteps(t *testing.T) {
 	}
 }
 
-// A load brings back an overdue timer, which fires in the same entry. With the rehearsed script, the
+// A load brings back an overdue timer, which is released and fires in the same entry. With the rehearsed script, the
 // loaded object is still migrating then, so that tick can't be compared.
 func TestRehearsalOfTickAfterLoad(t *testing.T) {
 	fs := persist.NewMemFS()
@@ -656,7 +656,7 @@ func TestRehearsalOfTickAfterLoad(t *testing.T) {
 	for i, page := range pages {
 		w.commit(command.AppendLoadPage(nil, 1, uint64(i+1), page))
 	}
-	w.commit(command.AppendLoadCommit(nil, 1, plan.Names()), tick)
+	w.commit(command.AppendLoadCommit(nil, 1, plan.Names()), command.AppendTimers(nil, command.RetryTimers, 0), tick)
 	w.commit(call("acc", "plan"))
 	last := w.commit(tick)
 
