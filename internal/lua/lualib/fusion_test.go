@@ -21,6 +21,7 @@ var fusedLine = regexp.MustCompile(`\((?:[^()]*/)?(\w+\.go):(\d+)\)\s+F(?:N?MADD
 // conversion even if TestGolden's results happen not to change.
 func TestNoFusion(t *testing.T) {
 	effort.Integration(t) // compiles the package for arm64
+	effort.Rotate(t, 3)
 	cmd := exec.Command("go", "build", "-json=false", "-gcflags=-S", ".")
 	cmd.Env = append(os.Environ(), "GOARCH=arm64", "CGO_ENABLED=0")
 	listing, err := cmd.CombinedOutput()

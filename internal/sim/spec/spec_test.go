@@ -95,6 +95,7 @@ var deliberateBugs = []struct{ name, script, correctCode, buggyCode string }{
 const grants = "lock.owner, lock.token, lock.expires"
 
 func TestSpecsFindBugs(t *testing.T) {
+	effort.Rotate(t, 3)
 	for _, b := range effort.Sample(deliberateBugs, 8, 1) {
 		files := load(t, filepath.Join(library, strings.NewReplacer("lib.jobs.lua", "queue", "lib.jobs_moves.lua", "queue", ".lua", "").Replace(b.script)+lint.SpecEndings[0]))
 		insertBug(t, files[0], b.script, b.correctCode, b.buggyCode)

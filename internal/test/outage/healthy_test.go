@@ -15,6 +15,7 @@ import (
 // A cluster that is healthy has no election, alarm, warning or failed call, however it is used.
 func TestHealthyClusterIsLeftAlone(t *testing.T) {
 	effort.Long(t)
+	effort.Rotate(t, 3)
 	for _, c := range []struct {
 		name   string
 		layout layout

@@ -72,6 +72,7 @@ func TestLibraryOverReleasedState(t *testing.T) {
 	empty.apply(command.AppendDeploy(nil, 0, 0, scripts.All()))
 	most := empty.m.Charged().Steps + allowance
 	eachRelease(t, func(t *testing.T, fixtures string) {
+		effort.Rotate(t, 3)
 		c := resumeFrom(t, fixtures)
 		released := c.m.Version()
 		c.apply(command.AppendSetting(nil, 0, 0, "instructions", 1e6))

@@ -26,6 +26,7 @@ import (
 func TestNodeStarts(t *testing.T) {
 	effort.Integration(t)
 	eachRelease(t, func(t *testing.T, fixtures string) {
+		effort.Rotate(t, 3)
 		key, addr := filepath.Join(fixtures, "cluster.key"), wiretest.Addrs(t, 1)[0]
 		cluster.StartNode(t, node.Config{Name: "n1", Addr: addr, Data: unpack(t, fixtures), KeyFile: key})
 		dial := func(conf client.Config) *client.Client {
