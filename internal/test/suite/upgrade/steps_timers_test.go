@@ -13,7 +13,7 @@ function Rent.replicated:charge() self.charged = self.charged + 1 end`
 
 const passes = `local Passes = object("passes", {indexes = {rows = {by_expiry = {"expires", fire = "expire"}}}})
 function Passes:init() self.rows = {} end
-function Passes.replicated:issue(id) self.rows[id] = {expires = 2^53} end
+function Passes.replicated:issue() self.rows[index()] = {expires = 2^53} end
 ---@private
 function Passes.replicated:expire(id) self.rows[id] = nil end`
 
@@ -56,7 +56,7 @@ var timerSteps = []step{
 		setUp: func(app *oldApplication) { app.write("passes.lua", passes) },
 		use: func(app *oldApplication) outcome {
 			app.c.Syncsh("deploy", app.edit("passes.lua"), "--ignore", "idle-rule")
-			return app.try("call", "passes", "issue", "ann")
+			return app.try("call", "passes", "issue")
 		},
 		symptom: "must be a Unix time in seconds",
 		follow: func(app *oldApplication) {
@@ -65,7 +65,7 @@ var timerSteps = []step{
 				app.c.Syncsh("exec", "for _, pass in pairs(passes.rows) do pass.expires = math.huge end")
 			}
 			app.quietly("deploy", app.edit("passes.lua"))
-			app.quietly("call", "passes", "issue", "bob")
+			app.quietly("call", "passes", "issue")
 		},
 	},
 	{
