@@ -43,7 +43,10 @@ function T.query:date(...)
   local d = cron.date(...)
   return ("%04d-%02d-%02d %02d:%02d:%02d %d %d %d"):format(d.year, d.month, d.day, d.hour, d.min, d.sec, d.wday - 1, d.yday, d.offset)
 end
-function T.query:offset(...) return (cron.offset(...)) end`}})
+function T.query:offset(...) return (cron.offset(...)) end
+function T.query:add(...) return (cron.add(...)) end
+function T.query:time(...) return (cron.time(...)) end
+function T.query:there_and_back(time, zone) return cron.time(cron.date(time, zone), zone) end`}})
 	m := luafsm.NewCurrent(luafsm.Options{})
 	m.Apply(raft.Entry{Index: 1, Span: 1, Kind: raft.EntryBatch, Data: command.AppendBatch(nil, command.BatchHead{}, deploy)}, &luafsm.Results{})
 	return &cronMachine{t, m.Publish(), luafsm.NewQuerier()}
@@ -95,6 +98,10 @@ func TestCronNext(t *testing.T) {
 		{"a whole day was skipped", "0 12 * * *", "Pacific/Apia", "2011-12-29T13:00:00-10:00", []string{"2011-12-31T00:00:00+14:00", "2011-12-31T12:00:00+14:00"}},
 		{"the weekday is local", "0 1 * * 7", "Pacific/Kiritimati", "2027-01-15T00:00:00Z", []string{"2027-01-17T01:00:00+14:00"}},
 		{"either day is enough", "0 0 20 * 1", "Asia/Kathmandu", "2027-01-15T00:00:00Z", []string{"2027-01-18T00:00:00+05:45", "2027-01-20T00:00:00+05:45"}},
+		{"L is the last day", "0 9 L * *", "Europe/Berlin", "2028-01-31T09:00:00+01:00", []string{"2028-02-29T09:00:00+01:00", "2028-03-31T09:00:00+02:00", "2028-04-30T09:00:00+02:00"}},
+		{"L may be in a list", "0 0 15,l DEC *", "UTC", "2027-01-15T00:00:00Z", []string{"2027-12-15T00:00:00Z", "2027-12-31T00:00:00Z"}},
+		{"L or a weekday is enough", "0 0 L * MON", "UTC", "2027-01-26T00:00:00Z", []string{"2027-01-31T00:00:00Z", "2027-02-01T00:00:00Z"}},
+		{"the longest search for L fits in a call", "0 0 L 2 */7", "Asia/Gaza", "2027-03-01T00:00:00Z", []string{"2032-02-29T00:00:00+02:00"}},
 		{"the longest search fits in a call", "0 0 29 2 *", "Asia/Gaza", "2096-03-01T00:00:00Z", []string{"2104-02-29T00:00:00+02:00"}},
 	} {
 		at := parseUnixTime(t, step.from)
@@ -115,6 +122,9 @@ func TestCronNext(t *testing.T) {
 		"known only from 2010":                                 {"0 9 * * *", 0, "Europe/Berlin"},
 		"bad hour '24'":                                        {"0 24 * * *", 2e9},
 		"bad day of week 'FRI-MON'":                            {"0 9 * * FRI-MON", 2e9},
+		"bad day of week 'L'":                                  {"0 9 * * L", 2e9},
+		"bad day of month 'L-1'":                               {"0 9 L-1 * *", 2e9},
+		"bad day of month 'L/2'":                               {"0 9 L/2 * *", 2e9},
 		"bad month 'ju'":                                       {"0 9 * ju *", 2e9},
 		"unknown macro '@reboot'":                              {"@reboot", 2e9},
 		"unknown time zone 'Mars'":                             {"CRON_TZ=Mars 0 9 * * *", 2e9},

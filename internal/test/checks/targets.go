@@ -41,6 +41,7 @@ var soakTargets = []target{
 	{unit{step: "chaos", run: "^TestChaos$"}, 4, 3},
 	{unit{step: "chaos", run: "^TestOutages$", seeds: "2"}, 2, 3},
 	{unit{step: "replicate", run: "^TestReplicateShowsOneIndexUnderFaults$"}, 2, 2},
+	{unit{step: "replicate", run: "^TestCronAddAgreesWithPostgreSQL$"}, 1, 1},
 	{unit{step: "helpers", run: "^TestHelpers$", flags: "-helpers.rounds 10"}, 2, 12},
 	{unit{step: "helpers", run: "^TestHelpers$", flags: "-helpers.long"}, 2, 10},
 	{unit{step: "memory", run: "^TestSweep$", flags: "-sweep . -sweep.sample 4"}, 4, 2},
