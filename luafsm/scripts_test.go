@@ -72,7 +72,7 @@ func TestExampleScriptsAreClean(t *testing.T) {
 	effort.Long(t)
 	for dir, own := range exampleObjects(t) {
 		t.Run(dir, func(t *testing.T) {
-			expectClean(t, append(mentionedBuiltIns(own), own...))
+			expectClean(t, scripts.WithCron(append(mentionedBuiltIns(own), own...)))
 		})
 	}
 }

@@ -1,5 +1,5 @@
---- Subscriptions on top of the built-in `ledger`. A term's price is held when the term begins, and captured when it
---- ends, so a member who cancels pays only for the part that was used.
+--- Monthly subscriptions on top of the built-in `ledger`. A term's price is held when the term begins, and captured
+--- when it ends, so a member who cancels pays only for the part that was used.
 ---@class plans.State: syncsh.Object<plans.State>
 ---@field members table<string, plans.Member>
 local Plans = object("plans", {
@@ -8,12 +8,16 @@ local Plans = object("plans", {
 })
 
 ---@class plans.Member
----@field cents integer the price of a term
----@field seconds integer the length of a term
+---@field cents integer the price of a month
+---@field zone string in which the months are counted
 ---@field state "active"|"declined"|"ended"
+---@field since number when the first of the consecutive terms began
+---@field terms integer how many of those have ended
 ---@field declines integer in a row
 ---@field hold? string the key of the present term's hold
 ---@field due? number when the term ends, or the next attempt is made
+
+local cron, uuid = require("syncsh.cron"), require("syncsh.uuid")
 
 local shop, declines_most = "shop", 3
 
@@ -21,16 +25,27 @@ function Plans:init()
   self.members = {}
 end
 
--- Begins a term. If the member can't pay, tries again after a tenth of a term, and finally gives up.
+-- Returns when some terms have ended. Counting from the first day leads from January 31 to February 28, and on to March 31.
+---@param member plans.Member
+---@param terms integer
+---@return number
+local function end_of(member, terms)
+  return cron.add(member.since, {months = terms}, member.zone)
+end
+
+-- Begins a term. If the member can't pay, tries again after three days, and finally gives up.
 ---@param name string
 ---@param member plans.Member
 local function begin_term(name, member)
-  local key = string.format("term/%s/%d", name, index())
+  local key = "term/" .. name .. "/" .. uuid.v4()
   local ok, refusal = pcall(ledger.hold, ledger, name, shop, member.cents, key, {tag = "plans"})
   if ok then
+    if member.state ~= "active" then
+      member.since, member.terms = now(), 0
+    end
     member.state, member.declines = "active", 0
     member.hold = key
-    member.due = now() + member.seconds
+    member.due = end_of(member, member.terms + 1)
     return
   end
   if not tostring(refusal):find("^insufficient_funds:") then
@@ -39,7 +54,7 @@ local function begin_term(name, member)
   member.declines = member.declines + 1
   if member.declines < declines_most then
     member.state = "declined"
-    member.due = now() + member.seconds / 10
+    member.due = cron.add(now(), {days = 3}, member.zone)
   else
     member.state = "ended"
     member.due = nil
@@ -50,14 +65,13 @@ end
 --- Subscribes the owner of an account, unless a subscription is running. Returns its state.
 ---@param name string
 ---@param cents integer
----@param seconds integer
+---@param zone string
 ---@return string state
-function Plans.replicated:subscribe(name, cents, seconds)
-  assert(seconds >= 1, "a term lasts at least a second")
+function Plans.replicated:subscribe(name, cents, zone)
   ledger:open(shop)
   local member = self.members[name]
   if not member or member.state == "ended" then
-    member = {cents = cents, seconds = seconds, state = "declined", declines = 0}
+    member = {cents = cents, zone = zone, state = "declined", since = now(), terms = 0, declines = 0}
     begin_term(name, member)
     self.members[name] = member
   end
@@ -72,6 +86,7 @@ function Plans.replicated:renew(name)
   if member.hold then
     ledger:capture(member.hold)
     member.hold = nil
+    member.terms = member.terms + 1
   end
   begin_term(name, member)
 end
@@ -85,8 +100,9 @@ function Plans.replicated:cancel(name)
     return 0
   end
   if member.hold then
-    local left = math.max(member.due - now(), 0) -- the deadline may be late
-    cents = math.max(math.ceil(member.cents * (1 - left / member.seconds)), 1)
+    local began = end_of(member, member.terms)
+    local used = math.min((now() - began) / (member.due - began), 1) -- the deadline may be late
+    cents = math.max(math.ceil(member.cents * used), 1)
     ledger:capture(member.hold, cents)
   end
   member.state = "ended"
