@@ -544,6 +544,7 @@ function T.replicated:run() self.taken[1], self.deadlines[1] = table.remove(self
 	},
 
 	// Quirks of version 17.
+	"quirkZoneIgnored": {test: "TestTimeRefusesAZone"},
 	"quirkLoadsHoldNothing": {
 		run: func(r *rig) string {
 			r.mustDeploy("shop.lua", tenantScript("", ""))

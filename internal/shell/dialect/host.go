@@ -138,6 +138,9 @@ func (h Host) Random() uint64 {
 	return binary.LittleEndian.Uint64(b[:])
 }
 
+// IgnoresZones implements luastd.ModuleHost. Client code has no quirks.
+func (Host) IgnoresZones() bool { return false }
+
 // NowMs implements luastd.ModuleHost with the session's now().
 func (h Host) NowMs() int64 {
 	h.Push(h.GetGlobal("now"))
