@@ -132,7 +132,7 @@ function L.replicated:put(n) return n end`)
 		{r.apply(command.AppendTick(nil))[0], "1"},
 		{r.query(command.AppendGet(nil, "s", args("last"))), "late"},
 		{r.deploy("types.lua", "return {}"), "bad_argument: s.lua:3:17: @param: unknown type 'Cents'; declare it in this script or in a module that it requires" +
-			"; annotations are enforced unless the object has strict = false"},
+			"; if the comment is only prose, as in LDoc, begin it with two dashes"},
 	} {
 		if got := show(c.res); got != c.want {
 			t.Errorf("%q, want %q", got, c.want)
@@ -158,7 +158,7 @@ func TestStrictRejectsMalformedAnnotations(t *testing.T) {
 		"---@class A\n---@field b B\n\n---@param x A" + method:           "3:13: @field: unknown type 'B'",
 		"---@class A: B\n\n---@alias C A\n\n---@param x C" + method:      "2:14: @class: unknown type 'B'",
 		"---@class A\n\n---@field a string\n" + method:                   "4:4: @field: belongs to no class",
-		"---@enum E\nlocal E = {a = 1}\n---@param x E" + method:          "4:13: @param: a strict object can't check an @enum",
+		"---@enum E\nlocal E = {a = #\"b\"}\n---@param x E" + method:     "4:13: @param: a strict object can't check an @enum",
 		"---@private\n" + method:                                         "2:1: @private applies to nothing",
 		"---@param x string\n-- note" + method:                           "2:1: @param applies to nothing",
 		"local function f() end\n---@private\nS.replicated.f = f":        "3:1: @private applies to nothing",

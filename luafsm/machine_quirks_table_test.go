@@ -545,6 +545,23 @@ function T.replicated:run() self.taken[1], self.deadlines[1] = table.remove(self
 
 	// Quirks of version 17.
 	"quirkZoneIgnored": {test: "TestTimeRefusesAZone"},
+	"quirkEnumsRefused": {
+		run:     func(r *rig) string { return r.deploy("cafe.lua", cafeScript).Code.String() },
+		with:    "bad_argument",
+		without: "ok",
+	},
+	"quirkLaxAdvisedForParams": {
+		run: func(r *rig) string {
+			return fmt.Sprint(strings.Contains(show(r.deploy("library.lua", libraryScript("---"))), "strict = false"))
+		},
+		with:    "true",
+		without: "false",
+	},
+	"quirkModuleVariablesRefused": {
+		run:     func(r *rig) string { return r.deployDesk("").Code.String() },
+		with:    "bad_argument",
+		without: "ok",
+	},
 	"quirkLoadsHoldNothing": {
 		run: func(r *rig) string {
 			r.mustDeploy("shop.lua", tenantScript("", ""))

@@ -1,10 +1,11 @@
 package luafsm
 
 import (
+	lua "github.com/yuin/gopher-lua"
+
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/lua/signature"
 	"github.com/syncsh/syncsh/luafsm/state"
-	lua "github.com/yuin/gopher-lua"
 )
 
 // An Outline describes what deployed scripts offer each other. It reads nothing that the machine
@@ -76,6 +77,12 @@ func (o Outline) Export(script string, path []string) (kind lua.LValueType, know
 		return lua.LTTable, true
 	}
 	return v.Type(), true
+}
+
+// Disabled returns why every call of the function at a path in a module's table fails, or "".
+func (o Outline) Disabled(script string, path []string) string {
+	f, _ := o.export(script, path).(*lua.LFunction)
+	return o.prog.disabled[f]
 }
 
 // export returns the value at a path in a module's table, or Go's nil if it is unknown.

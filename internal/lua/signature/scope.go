@@ -132,7 +132,7 @@ func (r *resolver) same(a, b *scope, name string, assumed map[meaning]bool) bool
 	assumed[meaning{a, b, name}] = true
 	return slices.EqualFunc(r.lines(a, name), r.lines(b, name), func(x, y *annotation) bool {
 		r.lookups += len(x.used) + len(x.text)/64
-		return x.text == y.text && !slices.ContainsFunc(x.used, func(u use) bool { return !r.same(a, b, u.name, assumed) })
+		return x.text == y.text && x.enumText() == y.enumText() && !slices.ContainsFunc(x.used, func(u use) bool { return !r.same(a, b, u.name, assumed) })
 	})
 }
 

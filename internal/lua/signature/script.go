@@ -110,6 +110,7 @@ func readScript(source command.Script) *script {
 			s.runs, s.groups[r.target] = append(s.runs, r), append(s.groups[r.target], r)
 		}
 	}
+	s.readEnums(source.Source)
 	return s
 }
 
