@@ -88,6 +88,24 @@ func (u *user) brokenUses() (found []diag.Diagnostic) {
 			found = append(found, r.place(d, u.src))
 		}
 	}
+	return append(found, u.disabledCalls(c)...)
+}
+
+// disabledCalls finds the uses, by methods, of a module's functions that the state machine refuses to run.
+func (u *user) disabledCalls(c *checker) (found []diag.Diagnostic) {
+	var used methodUse
+	for _, r := range c.imports {
+		reason := u.trial.After.Disabled(r.object, r.path())
+		if reason == "" {
+			continue
+		}
+		if used == nil {
+			used = c.methodUse()
+		}
+		if used.inMachine(r.fn) {
+			found = append(found, r.place(diag.New(diag.BrokenCall, "a call of %s fails: %s", r.member, reason), u.src))
+		}
+	}
 	return found
 }
 
