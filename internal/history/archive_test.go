@@ -11,6 +11,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/access"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/history/historytest"
 	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/luafsm"
 )
@@ -83,36 +84,36 @@ func TestArchivesReplayIdentically(t *testing.T) {
 // writeArchive records a data directory for TestArchivesReplayIdentically. The recorded commands
 // use sessions, users, timers, random numbers, events and deploys, and some of them fail.
 func writeArchive(t *testing.T, dir string) {
-	w := newFakeNode(t, dir, nil)
-	w.deploy(builtinScript(t, "counter"), builtinScript(t, "lock"), command.Script{Name: "mixed.lua", Source: mixedScript})
+	w := historytest.NewNode(t, dir, nil)
+	w.Deploy(historytest.BuiltIn(t, "counter"), historytest.BuiltIn(t, "lock"), command.Script{Name: "mixed.lua", Source: mixedScript})
 	key := bytes.Repeat([]byte{7}, 32)
-	w.commit(command.AppendSetUser(nil, 0, 0, "anna", key, key, []string{"call"}))
+	w.Commit(command.AppendSetUser(nil, 0, 0, "anna", key, key, []string{"call"}))
 	login := access.User{Name: "anna", Public: key}.Login()
-	own := w.commit(command.AppendBy(nil, login, command.AppendOpen(nil)))
-	session := w.commit(command.AppendOpen(nil))
+	own := w.Commit(command.AppendBy(nil, login, command.AppendOpen(nil)))
+	session := w.Commit(command.AppendOpen(nil))
 	var digests bytes.Buffer
 	for i := range uint64(150) {
-		name := fmt.Sprint("n", w.rng.IntN(30))
-		add := command.AppendIn(nil, call("mixed", "add", name, i), session, i+1, i)
+		name := fmt.Sprint("n", w.Random.IntN(30))
+		add := command.AppendIn(nil, historytest.Call("mixed", "add", name, i), session, i+1, i)
 		cmds := [][]byte{
 			add, add, // the second is a retry, which gets the result of the first
-			command.AppendBy(nil, login, command.AppendIn(nil, call("counter", "add", float64(i)/7), own, i+1, i/2)),
-			call("lock", "try_acquire", name, fmt.Sprint(i%4), 3),
-			call("counter", "add", name), // fails, because the argument is not a number
+			command.AppendBy(nil, login, command.AppendIn(nil, historytest.Call("counter", "add", float64(i)/7), own, i+1, i/2)),
+			historytest.Call("lock", "try_acquire", name, fmt.Sprint(i%4), 3),
+			historytest.Call("counter", "add", name), // fails, because the argument is not a number
 		}
-		if due, ok := w.m.NextTimer(); ok && due <= w.clock {
+		if due, ok := w.Machine.NextTimer(); ok && due <= w.Clock {
 			cmds = append(cmds, command.AppendTick(nil))
 		}
-		index := w.commit(cmds...)
-		fmt.Fprintln(&digests, index, w.digests[index])
+		index := w.Commit(cmds...)
+		fmt.Fprintln(&digests, index, w.Digests[index])
 		if i%40 == 39 {
-			w.snapshot()
+			w.Snapshot()
 		}
 		if i == 100 {
-			w.deploy(builtinScript(t, "counter"), builtinScript(t, "list"))
+			w.Deploy(historytest.BuiltIn(t, "counter"), historytest.BuiltIn(t, "list"))
 		}
 	}
-	w.must(w.dir.Close())
-	w.must(os.Remove(filepath.Join(dir, "lock")))
-	w.must(os.WriteFile(filepath.Join(dir, "digests"), digests.Bytes(), 0o644))
+	w.Must(w.Dir.Close())
+	w.Must(os.Remove(filepath.Join(dir, "lock")))
+	w.Must(os.WriteFile(filepath.Join(dir, "digests"), digests.Bytes(), 0o644))
 }

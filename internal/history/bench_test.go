@@ -1,6 +1,6 @@
 //go:build unix
 
-package history
+package history_test
 
 import (
 	"context"
@@ -15,6 +15,9 @@ import (
 	lua "github.com/yuin/gopher-lua"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/history"
+	"github.com/syncsh/syncsh/internal/history/historytest"
+	"github.com/syncsh/syncsh/internal/history/rehearsal"
 	"github.com/syncsh/syncsh/persist"
 )
 
@@ -29,34 +32,34 @@ func BenchmarkPast(b *testing.B) {
 		path  []lua.LValue
 		call  func(i int) []byte
 	}{
-		{"counter", 10_000_000, []lua.LValue{lua.LString("value")}, func(int) []byte { return call("counter", "inc") }},
+		{"counter", 10_000_000, []lua.LValue{lua.LString("value")}, func(int) []byte { return historytest.Call("counter", "inc") }},
 		{"kv", 1_000_000, []lua.LValue{lua.LString("data"), lua.LString("key 7")}, func(i int) []byte {
-			return call("kv", "set", fmt.Sprint("key ", i%10_000), strings.Repeat("v", 90)+fmt.Sprintf("%010d", i))
+			return historytest.Call("kv", "set", fmt.Sprint("key ", i%10_000), strings.Repeat("v", 90)+fmt.Sprintf("%010d", i))
 		}},
 	} {
 		b.Run(load.name, func(b *testing.B) {
 			dir := b.TempDir()
-			w := newFakeNodeSized(b, dir, nil, 0)
-			script := builtinScript(b, load.name)
-			w.deploy(script)
+			w := historytest.NewSizedNode(b, dir, nil, 0)
+			script := historytest.BuiltIn(b, load.name)
+			w.Deploy(script)
 			for i := 0; i < load.calls; {
 				cmds := make([][]byte, callsPerEntry)
 				for j := range cmds {
 					cmds[j] = load.call(i)
 					i++
 				}
-				w.commit(cmds...)
+				w.Commit(cmds...)
 				if i%callsPerSnapshot == 0 {
-					w.snapshot()
+					w.Snapshot()
 				}
 			}
-			w.must(w.dir.Close())
+			w.Must(w.Dir.Close())
 			b.Logf("%s of history for %d calls", formatSizes(b, dir), load.calls)
 			last := uint64(load.calls)
-			measure := func(b *testing.B, query func(p *Past) error) {
+			measure := func(b *testing.B, query func(p *history.Past) error) {
 				start := cpuTime(b)
 				for b.Loop() {
-					if err := query(open(b, dir, nil)); err != nil {
+					if err := query(history.OpenForTest(b, dir, nil)); err != nil {
 						b.Fatal(err)
 					}
 				}
@@ -64,14 +67,14 @@ func BenchmarkPast(b *testing.B) {
 			}
 			ctx := context.Background()
 			b.Run("at", func(b *testing.B) {
-				measure(b, func(p *Past) error { _, err := p.At(ctx, rand.Uint64N(last)); return err })
+				measure(b, func(p *history.Past) error { _, err := p.At(ctx, rand.Uint64N(last)); return err })
 			})
 			b.Run("blame", func(b *testing.B) {
-				measure(b, func(p *Past) error { _, err := p.Blame(ctx, load.name, load.path, last, 10); return err })
+				measure(b, func(p *history.Past) error { _, err := p.Blame(ctx, load.name, load.path, last, 10); return err })
 			})
 			b.Run("rehearse1M", func(b *testing.B) {
-				measure(b, func(p *Past) error {
-					_, err := p.Rehearse(ctx, []command.Script{script}, last-1_000_000, last)
+				measure(b, func(p *history.Past) error {
+					_, err := rehearsal.Of(p).Rehearse(ctx, []command.Script{script}, last-1_000_000, last)
 					return err
 				})
 			})

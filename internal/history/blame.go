@@ -46,7 +46,7 @@ const writesMax = 100
 // finds changes that were later reverted. If the history ends first, it returns the changes
 // found so far and a *MissingError.
 func (p *Past) Blame(ctx context.Context, object string, path []lua.LValue, upTo uint64, n int) ([]Changed, error) {
-	p.expect(upTo)
+	p.Expect(upTo)
 	found, err := p.changes(ctx, object, path, raft.Index(upTo), n)
 	if ctx.Err() == nil { // changes verifies all intervals but the newest
 		last := upTo
@@ -58,7 +58,7 @@ func (p *Past) Blame(ctx context.Context, object string, path []lua.LValue, upTo
 	}
 	found = found[:min(n, len(found))]
 	for i := range found {
-		found[i].Command = commandOf(found[i].entry, raft.Index(found[i].Index))
+		found[i].Command = CommandOf(found[i].entry, raft.Index(found[i].Index))
 	}
 	return found, err
 }
@@ -96,7 +96,7 @@ func (p *Past) changes(ctx context.Context, object string, path []lua.LValue, to
 		var here []Changed
 		m.WatchPlace(object, path)
 		migrating, settled := m.Migrating(object), from // settled is the last index without a migration
-		err = p.play(ctx, m, to, func(e raft.Entry) error {
+		err = p.Play(ctx, m, to, func(e raft.Entry) error {
 			changes := changesIn(e, m)
 			if migrating && !m.Has(object) { // it was dropped
 				unfinished(settled, e.First()-1)
@@ -134,9 +134,9 @@ func (p *Past) changes(ctx context.Context, object string, path []lua.LValue, to
 // object, because they lack the pre-migration values. It does not search back past a gap in
 // the log.
 func (p *Past) startWhole(at raft.Index, object string) (*luafsm.Machine, error) {
-	m, err := p.start(at)
+	m, err := p.Start(at)
 	for err == nil && m.Migrating(object) {
-		earlier, lost := p.start(m.Index() - 1)
+		earlier, lost := p.Start(m.Index() - 1)
 		if lost != nil || !p.continuous(earlier.Index(), m.Index()) {
 			break
 		}
@@ -149,12 +149,12 @@ func (p *Past) startWhole(at raft.Index, object string) (*luafsm.Machine, error)
 func (p *Past) continuous(from, to raft.Index) bool {
 	err := p.files.Entries(from, func(e raft.Entry, _ bool) error {
 		if from >= to || e.First() != from+1 {
-			return errEnough
+			return ErrEnough
 		}
 		from = e.Index
 		return nil
 	})
-	return ignore(err, errEnough) == nil && from >= to
+	return ignore(err, ErrEnough) == nil && from >= to
 }
 
 // changesIn returns the commands in e that changed the watched path.
@@ -172,7 +172,7 @@ func changesIn(e raft.Entry, m *luafsm.Machine) (out []Changed) {
 	return out
 }
 
-func commandOf(e raft.Entry, index raft.Index) []byte {
+func CommandOf(e raft.Entry, index raft.Index) []byte {
 	batch, _ := command.ReadBatch(e.Data, e.Span) // the state machine has already decoded it
 	for i, cmd := range batch.Commands() {
 		if e.First()+raft.Index(i) == index {

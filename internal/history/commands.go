@@ -30,7 +30,7 @@ func (p *Past) CommandAt(index uint64) (Logged, error) {
 	if e.Kind != raft.EntryBatch {
 		return Logged{}, missing("index %d is an entry of the cluster's own, and not a command", index)
 	}
-	return Logged{Index: index, Clock: clockOf(e), Command: commandOf(e, raft.Index(index))}, nil
+	return Logged{Index: index, Clock: ClockOf(e), Command: CommandOf(e, raft.Index(index))}, nil
 }
 
 // Commands visits the commands from one index to another, both included, until visit returns false.
@@ -44,7 +44,7 @@ func (p *Past) Commands(ctx context.Context, from, to uint64, visit func(Logged)
 	last := raft.Index(from - 1)
 	err := p.files.Entries(last, func(e raft.Entry, _ bool) error {
 		if e.First() > last+1 {
-			return p.gap(last, e)
+			return p.Gap(last, e)
 		}
 		last = e.Index
 		if e.Kind == raft.EntryBatch {
@@ -52,16 +52,16 @@ func (p *Past) Commands(ctx context.Context, from, to uint64, visit func(Logged)
 			for i, cmd := range batch.Commands() {
 				index := uint64(e.First()) + uint64(i)
 				if from <= index && index <= to && !visit(Logged{Index: index, Clock: batch.Clock, Command: cmd}) {
-					return errEnough
+					return ErrEnough
 				}
 			}
 		}
 		if uint64(last) >= to {
-			return errEnough
+			return ErrEnough
 		}
 		return ctx.Err()
 	})
-	return ignore(err, errEnough)
+	return ignore(err, ErrEnough)
 }
 
 // entryWith returns the entry that contains an index.
@@ -71,9 +71,9 @@ func (p *Past) entryWith(index uint64) (found raft.Entry, err error) {
 	}
 	err = p.files.Entries(raft.Index(index-1), func(e raft.Entry, _ bool) error {
 		found = e
-		return errEnough
+		return ErrEnough
 	})
-	if err = ignore(err, errEnough); err == nil && (found.Index == 0 || found.First() > raft.Index(index)) {
+	if err = ignore(err, ErrEnough); err == nil && (found.Index == 0 || found.First() > raft.Index(index)) {
 		err = missing("history does not have index %d%s", index, p.reach())
 	}
 	return found, err
@@ -98,7 +98,7 @@ func (p *Past) Imports(ctx context.Context) (imports []Import, err error) {
 	const noRowYet = -1
 	sessions := map[uint64]int{} // for each ordered session, its position in imports
 	if starts := p.files.Starts(); len(starts) > 0 {
-		p.expect(uint64(p.last - min(p.last, starts[0])))
+		p.Expect(uint64(p.last - min(p.last, starts[0])))
 	}
 	err = p.files.Entries(0, func(e raft.Entry, _ bool) error {
 		p.played(e)

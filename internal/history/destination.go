@@ -101,15 +101,15 @@ func (t *archiveTail) Read(to raft.Index, visit func(raft.Entry) error) error {
 	}
 	err := t.archive.Entries(t.after, func(e raft.Entry, _ bool) error {
 		if e.Index > to {
-			return errEnough
+			return ErrEnough
 		}
 		if err := visit(e); err != nil {
 			return err
 		}
 		if t.after = e.Index; t.after == to {
-			return errEnough
+			return ErrEnough
 		}
 		return nil
 	})
-	return ignore(err, errEnough)
+	return ignore(err, ErrEnough)
 }

@@ -25,7 +25,7 @@ func (p *Past) Copy(m *luafsm.Machine) (*luafsm.Machine, error) {
 
 // CopyChecked is like Copy, but calls check now and then, and returns its first error.
 func (p *Past) CopyChecked(m *luafsm.Machine, check func() error) (*luafsm.Machine, error) {
-	return m.Clone(p.options(), check)
+	return m.Clone(p.Options(), check)
 }
 
 // A Follower reads the log of a running node, including what the node writes after Open.
@@ -53,16 +53,16 @@ func (p *Past) Follow(after uint64) *Follower {
 // Read visits the next entries, up to an index or the present end of the log. It fails at a gap.
 // The newest entries may not be committed, so the caller must compare its result with the cluster's.
 func (f *Follower) Read(ctx context.Context, to uint64, visit func(raft.Entry) error) error {
-	f.past.expect(to - min(to, uint64(f.index)))
+	f.past.Expect(to - min(to, uint64(f.index)))
 	return f.tail.Read(raft.Index(to), func(e raft.Entry) error {
 		if e.First() != f.index+1 {
-			return f.past.gap(f.index, e)
+			return f.past.Gap(f.index, e)
 		}
 		if err := visit(e); err != nil {
 			return err
 		}
 		f.index = e.Index
 		f.past.played(e)
-		return interruption(ctx)
+		return Interruption(ctx)
 	})
 }

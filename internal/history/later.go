@@ -17,7 +17,7 @@ func (p *Past) LaterCalls(ctx context.Context, objects []string, after uint64) (
 	if raft.Index(after) >= p.last {
 		return 0, nil
 	}
-	m, err := p.start(raft.Index(after))
+	m, err := p.Start(raft.Index(after))
 	if err != nil {
 		return 0, err
 	}

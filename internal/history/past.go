@@ -22,8 +22,6 @@ type Past struct {
 	Progress func(done, total uint64)
 	// ProgressEvery is the number of indexes between two calls of Progress, or 0 for a few thousand.
 	ProgressEvery uint64
-	// BeginsPass, if set, is called for each pass of a rehearsal.
-	BeginsPass func(Pass)
 	// Doubts holds a warning for each point where a replay did not match a snapshot, or
 	// could not be compared with it.
 	Doubts []diag.Diagnostic
@@ -32,9 +30,8 @@ type Past struct {
 	// Migrating is set by Blame if the object's stepwise migration had not finished where the
 	// search began. Its changes are then left out.
 	Migrating bool
-	// LongMigration, if not nil, is called when the stepwise migration of a rehearsal has taken
-	// 1,000 steps, 10,000 and so on. Nothing limits their number.
-	LongMigration func(steps int)
+	// Packs gives new machines luafsm.Options.Packed.
+	Packs bool
 
 	files     *files
 	last      raft.Index // last index in the log
@@ -42,8 +39,6 @@ type Past struct {
 	ended     raft.Index // where the log ends, if that is before the newest snapshot; otherwise 0
 	whole     bool       // the log starts at index 1
 	memo      *luafsm.Memo
-	packs     bool              // new machines get luafsm.Options.Packed
-	frugal    bool              // no state is light; set by tests
 	at        raft.SnapshotMeta // the index at which the latest replay began, and the term and configuration at its end
 	progress
 
@@ -57,8 +52,8 @@ func (e *MissingError) Error() string { return e.Text }
 
 func missing(format string, args ...any) error { return &MissingError{fmt.Sprintf(format, args...)} }
 
-// errEnough stops an iteration over the log early.
-var errEnough = errors.New("enough")
+// ErrEnough stops an iteration over the log early.
+var ErrEnough = errors.New("enough")
 
 // Open opens the history in a data directory. A nil f means the OS file system.
 func Open(path string, f persist.FS) (*Past, error) {
@@ -86,9 +81,9 @@ func Open(path string, f persist.FS) (*Past, error) {
 	if starts := files.Starts(); len(starts) > 0 && starts[0] == 0 {
 		err = files.Entries(0, func(e raft.Entry, _ bool) error {
 			p.whole = e.First() == 1 // otherwise it starts after an installed or restored snapshot
-			return errEnough
+			return ErrEnough
 		})
-		if err = ignore(err, errEnough); err != nil {
+		if err = ignore(err, ErrEnough); err != nil {
 			return nil, err
 		}
 	}
@@ -145,33 +140,30 @@ func (p *Past) CheckEnd() (*persist.Torn, error) {
 	return p.files.dir.Torn, err
 }
 
-// HasAfter reports whether the readable log has an entry after index.
-func (p *Past) HasAfter(index uint64) bool {
-	return errors.Is(p.files.Entries(raft.Index(index), func(raft.Entry, bool) error { return errEnough }), errEnough)
+// Entries visits the log after an index. A visit that returns ErrEnough ends it without an error.
+func (p *Past) Entries(after raft.Index, visit func(raft.Entry) error) error {
+	return ignore(p.files.Entries(after, func(e raft.Entry, _ bool) error { return visit(e) }), ErrEnough)
 }
 
-// options returns the options for one more machine.
-func (p *Past) options() luafsm.Options {
+// HasAfter reports whether the readable log has an entry after index.
+func (p *Past) HasAfter(index uint64) bool {
+	return errors.Is(p.files.Entries(raft.Index(index), func(raft.Entry, bool) error { return ErrEnough }), ErrEnough)
+}
+
+// Options returns the options for one more machine.
+func (p *Past) Options() luafsm.Options {
 	o := space.Options()
 	o.Memo = p.memo
-	o.Packed = p.packs
+	o.Packed = p.Packs
 	return o
 }
 
-// lightShare is the part of its room that a light state takes at most. A rehearsal holds about five such states.
-const lightShare = 16
+// Interruption returns the reason why a replay must end early, if any.
+func Interruption(ctx context.Context) error { return cmp.Or(ctx.Err(), space.Check()) }
 
-// isLight reports whether memory is so plentiful that a rehearsal may spend more copies of m to save time.
-func (p *Past) isLight(m *luafsm.Machine) bool {
-	return !p.frugal && m.Weight() <= space.Options().Room/lightShare
-}
-
-// interruption returns the reason why a replay must end early, if any.
-func interruption(ctx context.Context) error { return cmp.Or(ctx.Err(), space.Check()) }
-
-// start returns a state machine restored from the newest snapshot at or before the given
+// Start returns a state machine restored from the newest snapshot at or before the given
 // index. With no such snapshot, it returns an empty machine if the log starts at index 1.
-func (p *Past) start(at raft.Index) (*luafsm.Machine, error) {
+func (p *Past) Start(at raft.Index) (*luafsm.Machine, error) {
 	var first error
 	for _, s := range slices.Backward(p.files.Snapshots) {
 		if s.Index > at {
@@ -191,7 +183,7 @@ func (p *Past) start(at raft.Index) (*luafsm.Machine, error) {
 		return nil, errors.Join(first, missing("history does not go back to index %d%s", at, p.reach()))
 	}
 	p.at = raft.SnapshotMeta{}
-	return luafsm.New(p.options()), nil
+	return luafsm.New(p.Options()), nil
 }
 
 // reach returns a suffix for error messages that says where history begins.
@@ -223,7 +215,7 @@ func (p *Past) restoreWithHeader(s raft.SnapshotMeta) (m *luafsm.Machine, header
 	if err == nil {
 		defer r.Close()
 		header = r.Meta()
-		m, err = luafsm.Restore(space.Reader(r), p.options())
+		m, err = luafsm.Restore(space.Reader(r), p.Options())
 	}
 	if err == nil && p.files.archive != nil {
 		err = p.checkBackup(r, m)
@@ -247,22 +239,22 @@ func (p *Past) Doubt(code diag.Code, format string, args ...any) {
 // nothing discards a result.
 func nothing(int, []byte) {}
 
-// play applies log entries to m up to the target index. The optional callback runs after
+// Play applies log entries to m up to the target index. The optional callback runs after
 // every entry. If the target index falls inside a batch, m can't be replayed any further.
-func (p *Past) play(ctx context.Context, m *luafsm.Machine, to raft.Index, each func(e raft.Entry) error) error {
+func (p *Past) Play(ctx context.Context, m *luafsm.Machine, to raft.Index, each func(e raft.Entry) error) error {
 	if m.Index() >= to {
 		return nil
 	}
 	results := luafsm.Results{Each: nothing}
 	err := p.files.Entries(m.Index(), func(e raft.Entry, _ bool) error {
-		if err := interruption(ctx); err != nil {
+		if err := Interruption(ctx); err != nil {
 			return err
 		}
 		if e.First() != m.Index()+1 {
-			return p.gap(m.Index(), e)
+			return p.Gap(m.Index(), e)
 		}
 		if e.Index > to {
-			e = cut(e, to)
+			e = Cut(e, to)
 		}
 		m.Apply(e, &results)
 		if m.Err() != nil {
@@ -279,18 +271,18 @@ func (p *Past) play(ctx context.Context, m *luafsm.Machine, to raft.Index, each 
 			}
 		}
 		if e.Index == to {
-			return errEnough
+			return ErrEnough
 		}
 		return nil
 	})
-	if errors.Is(err, errEnough) || err != nil {
-		return ignore(err, errEnough)
+	if errors.Is(err, ErrEnough) || err != nil {
+		return ignore(err, ErrEnough)
 	}
 	return missing("the log does not have the entries from %d to %d", m.Index()+1, to)
 }
 
-// gap returns the error for a gap in the log between the given index and entry e.
-func (p *Past) gap(last raft.Index, e raft.Entry) error {
+// Gap returns the error for a gap in the log between the given index and entry e.
+func (p *Past) Gap(last raft.Index, e raft.Entry) error {
 	goesOn := ""
 	if i, _ := slices.BinarySearchFunc(p.files.Snapshots, e.First()-1, byIndex); i < len(p.files.Snapshots) {
 		goesOn = fmt.Sprintf("; history resumes at index %d", p.files.Snapshots[i].Index)
@@ -313,12 +305,12 @@ func (p *Past) lastEntryUpTo(index raft.Index) (last raft.Index) {
 	last = from
 	err := p.files.Entries(from, func(e raft.Entry, _ bool) error {
 		if e.Index > index {
-			return errEnough
+			return ErrEnough
 		}
 		last = e.Index
 		return nil
 	})
-	if ignore(err, errEnough) != nil { // the rest of that segment is unknown
+	if ignore(err, ErrEnough) != nil { // the rest of that segment is unknown
 		return index
 	}
 	return last
@@ -331,8 +323,8 @@ func ignore(err, what error) error {
 	return err
 }
 
-// cut returns a copy of e that ends at the given index.
-func cut(e raft.Entry, to raft.Index) raft.Entry {
+// Cut returns a copy of e that ends at the given index.
+func Cut(e raft.Entry, to raft.Index) raft.Entry {
 	batch, err := command.ReadBatch(e.Data, e.Span)
 	e.Index, e.Span = to, e.Span-uint32(e.Index-to)
 	if err != nil { // a skip or a malformed batch, which has no effect
@@ -349,24 +341,24 @@ func cut(e raft.Entry, to raft.Index) raft.Entry {
 
 // At returns the state machine as it was after applying index.
 func (p *Past) At(ctx context.Context, index uint64) (*luafsm.Machine, error) {
-	return p.replayTo(ctx, raft.Index(index), func(*luafsm.Machine) error { return nil })
+	return p.ReplayTo(ctx, raft.Index(index), func(*luafsm.Machine) error { return nil })
 }
 
-// replayTo is like At, and calls visit with the state at which the replay begins, and after each entry.
-func (p *Past) replayTo(ctx context.Context, to raft.Index, visit func(*luafsm.Machine) error) (*luafsm.Machine, error) {
+// ReplayTo is like At, and calls visit with the state at which the replay begins, and after each entry.
+func (p *Past) ReplayTo(ctx context.Context, to raft.Index, visit func(*luafsm.Machine) error) (*luafsm.Machine, error) {
 	if to > p.last {
 		return nil, missing("index %d does not exist yet: the log ends at %d", to, p.last)
 	}
-	m, err := p.start(to)
+	m, err := p.Start(to)
 	if err != nil {
 		return nil, err
 	}
 	from := m.Index()
-	p.expect(uint64(to - from))
+	p.Expect(uint64(to - from))
 	if err := visit(m); err != nil {
 		return nil, err
 	}
-	if err := p.play(ctx, m, to, func(raft.Entry) error { return visit(m) }); err != nil {
+	if err := p.Play(ctx, m, to, func(raft.Entry) error { return visit(m) }); err != nil {
 		return nil, err
 	}
 	return m, nil
@@ -390,7 +382,7 @@ func (p *Past) First() (index uint64, afterGap bool, err error) {
 	begin, last := raft.Index(0), raft.Index(0)
 	downloads := p.files.archive != nil && len(p.files.Snapshots) > 0
 	if downloads {
-		p.expect(uint64(p.last - p.files.Snapshots[0].Index))
+		p.Expect(uint64(p.last - p.files.Snapshots[0].Index))
 	}
 	err = p.files.Entries(0, func(e raft.Entry, _ bool) error {
 		if downloads {
@@ -413,8 +405,8 @@ func (p *Past) First() (index uint64, afterGap bool, err error) {
 
 func byIndex(s raft.SnapshotMeta, index raft.Index) int { return cmp.Compare(s.Index, index) }
 
-// clockOf returns the leader's timestamp in e, or 0 if there is none.
-func clockOf(e raft.Entry) int64 {
+// ClockOf returns the leader's timestamp in e, or 0 if there is none.
+func ClockOf(e raft.Entry) int64 {
 	if e.Kind != raft.EntryBatch {
 		return 0
 	}
@@ -431,12 +423,12 @@ func (p *Past) IndexAt(ms int64) (uint64, error) {
 	n, _ := slices.BinarySearchFunc(starts, ms, func(from raft.Index, ms int64) int {
 		clock := int64(0)
 		err := p.files.Entries(from, func(e raft.Entry, _ bool) error {
-			if clock = clockOf(e); clock > 0 {
-				return errEnough
+			if clock = ClockOf(e); clock > 0 {
+				return ErrEnough
 			}
 			return nil
 		})
-		if err = ignore(err, errEnough); err != nil {
+		if err = ignore(err, ErrEnough); err != nil {
 			failed = err
 		}
 		if clock == 0 || clock > ms { // 0 means that no later entry has a timestamp
@@ -458,19 +450,19 @@ func (p *Past) IndexAt(ms int64) (uint64, error) {
 	var gap error // between the last timestamp read and the next
 	err := p.files.Entries(last, func(e raft.Entry, _ bool) error {
 		if e.First() != last+1 {
-			gap = p.gap(last, e)
+			gap = p.Gap(last, e)
 		}
-		switch clock := clockOf(e); {
+		switch clock := ClockOf(e); {
 		case clock > ms:
 			last = e.First() - 1
-			return errEnough
+			return ErrEnough
 		case clock > 0:
 			gap = nil
 		}
 		last = e.Index
 		return nil
 	})
-	if ignore(err, errEnough) != nil {
+	if ignore(err, ErrEnough) != nil {
 		return 0, err
 	}
 	if err == nil && (gap != nil || (last < p.last && p.ended == 0)) { // a gap follows the log's last timestamp

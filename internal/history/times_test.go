@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/syncsh/syncsh/internal/history/historytest"
 	"github.com/syncsh/syncsh/persist"
 )
 
@@ -15,23 +16,23 @@ func TestTimeBetweenSnapshotAndNextEntry(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			fs := persist.NewMemFS()
-			w := newFakeNode(t, "n1", fs)
-			w.deploy(builtinScript(t, "counter"))
-			w.must(w.dir.Roll())
-			want := w.commit(call("counter", "inc"))
-			taken := w.clock
-			w.must(w.dir.Roll())
-			w.snapshot()
-			w.clock += 60_000
-			w.commit(call("counter", "inc"))
-			w.must(fs.MkdirAll("n1/history"))
-			w.must(fs.Rename("n1/000001.wal", "n1/history/000001.wal"))
+			w := historytest.NewNode(t, "n1", fs)
+			w.Deploy(historytest.BuiltIn(t, "counter"))
+			w.Must(w.Dir.Roll())
+			want := w.Commit(historytest.Call("counter", "inc"))
+			taken := w.Clock
+			w.Must(w.Dir.Roll())
+			w.Snapshot()
+			w.Clock += 60_000
+			w.Commit(historytest.Call("counter", "inc"))
+			w.Must(fs.MkdirAll("n1/history"))
+			w.Must(fs.Rename("n1/000001.wal", "n1/history/000001.wal"))
 			for _, segment := range lost {
-				w.must(fs.Remove("n1/" + segment))
+				w.Must(fs.Remove("n1/" + segment))
 			}
 
 			p := open(t, "n1", fs)
-			for _, ms := range []int64{taken, w.clock - 1} {
+			for _, ms := range []int64{taken, w.Clock - 1} {
 				if got, err := p.IndexAt(ms); err != nil || got != want {
 					t.Errorf("%d ms after the snapshot: index %d, %v; want %d", ms-taken, got, err, want)
 				}

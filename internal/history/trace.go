@@ -13,7 +13,7 @@ func (p *Past) Trace(ctx context.Context, index uint64, o command.TraceOptions) 
 	if err != nil {
 		return command.TracedCommand{}, err
 	}
-	e = cut(e, raft.Index(index))
+	e = Cut(e, raft.Index(index))
 	m, err := p.At(ctx, uint64(e.First()-1))
 	if err != nil {
 		return command.TracedCommand{}, err

@@ -90,11 +90,11 @@ func (p *Past) checkAgainstNext(ctx context.Context, at raft.Index) (verified bo
 
 // checkAgainst checks the state at an index. It replays from the last snapshot up to start, until next.
 func (p *Past) checkAgainst(ctx context.Context, at, start, next raft.Index, want luafsm.Digest) (verified bool, err error) {
-	m, err := p.start(start)
+	m, err := p.Start(start)
 	if err == nil {
 		from := m.Index()
-		p.expect(uint64(next - from))
-		if err = p.play(ctx, m, next, nil); err == nil {
+		p.Expect(uint64(next - from))
+		if err = p.Play(ctx, m, next, nil); err == nil {
 			return p.compare(from, m, want), nil
 		}
 	}
@@ -119,9 +119,9 @@ func (p *Past) compare(from raft.Index, m *luafsm.Machine, want luafsm.Digest) b
 	return got == want
 }
 
-// checked returns a callback for play. The callback compares m with each snapshot that the
+// Checked returns a callback for Play. The callback compares m with each snapshot that the
 // replay reaches, until the first mismatch.
-func (p *Past) checked(m *luafsm.Machine) func(raft.Entry) error {
+func (p *Past) Checked(m *luafsm.Machine) func(raft.Entry) error {
 	from, exact := m.Index(), true
 	return func(raft.Entry) error {
 		i, found := slices.BinarySearchFunc(p.files.Snapshots, m.Index(), byIndex)

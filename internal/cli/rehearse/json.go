@@ -2,7 +2,7 @@ package rehearse
 
 import (
 	"github.com/syncsh/syncsh/internal/diag"
-	"github.com/syncsh/syncsh/internal/history"
+	"github.com/syncsh/syncsh/internal/history/rehearsal"
 	"github.com/syncsh/syncsh/internal/shell/luatext"
 )
 
@@ -148,7 +148,7 @@ func (v Verdict) JSON() any {
 	return out
 }
 
-func migrationOf(g *history.Migration) *migrationJSON {
+func migrationOf(g *rehearsal.Migration) *migrationJSON {
 	out := &migrationJSON{
 		Changes:     append([]string{}, g.Changes...),
 		Compared:    g.Compared,

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/syncsh/syncsh/internal/history"
+	"github.com/syncsh/syncsh/internal/history/rehearsal"
 )
 
 // redrawEvery is the interval between updates of the bar.
@@ -26,14 +26,14 @@ type Progress struct {
 	interrupted <-chan struct{}
 
 	mu          sync.Mutex
-	pass        history.Pass
+	pass        rehearsal.Pass
 	done, total uint64 // total is 0 while it is unknown
 	stopped     bool
 }
 
 // ShowProgress follows a history's replays on bar, until ctx is done or Stop is called.
-func ShowProgress(ctx context.Context, past *history.Past, bar Bar) *Progress {
-	p := &Progress{bar: bar, began: time.Now(), interrupted: ctx.Done(), pass: history.Pass{Task: "read the history"}}
+func ShowProgress(ctx context.Context, past *rehearsal.Past, bar Bar) *Progress {
+	p := &Progress{bar: bar, began: time.Now(), interrupted: ctx.Done(), pass: rehearsal.Pass{Task: "read the history"}}
 	past.BeginsPass = p.begin
 	past.Progress = p.advance
 	past.ProgressEvery = 1
@@ -62,7 +62,7 @@ func (p *Progress) Stop() {
 	p.Interject(func() { p.stopped = true })
 }
 
-func (p *Progress) begin(pass history.Pass) {
+func (p *Progress) begin(pass rehearsal.Pass) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.pass = pass

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/internal/history"
+	"github.com/syncsh/syncsh/internal/history/rehearsal"
 )
 
 // A lineBar holds what a terminal would show.
@@ -44,13 +45,13 @@ func (b *lineBar) wantAfter(t *testing.T, d time.Duration, want string) {
 // The bar names each pass, and moves even while the rehearsal reports nothing.
 func TestProgressKeepsMoving(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		past := &history.Past{}
+		past := rehearsal.Of(&history.Past{})
 		bar := &lineBar{}
 		p := ShowProgress(t.Context(), past, bar)
-		past.BeginsPass(history.Pass{Task: "compare calls"})
+		past.BeginsPass(rehearsal.Pass{Task: "compare calls"})
 		past.Progress(1, 4)
 		bar.wantAfter(t, 2*time.Second, "2s  compare calls|0.25|")
-		past.BeginsPass(history.Pass{Task: "deploy", Script: "shop.lua", Number: 1, Scripts: 2})
+		past.BeginsPass(rehearsal.Pass{Task: "deploy", Script: "shop.lua", Number: 1, Scripts: 2})
 		bar.wantAfter(t, time.Second, "3s  shop.lua (1 of 2): deploy|-1|")
 		bar.wantAfter(t, time.Second, "4s  shop.lua (1 of 2): deploy|-1|")
 		p.Stop()
@@ -63,7 +64,7 @@ func TestProgressEndsWithItsContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		bar := &lineBar{}
-		ShowProgress(ctx, &history.Past{}, bar)
+		ShowProgress(ctx, rehearsal.Of(&history.Past{}), bar)
 		bar.wantAfter(t, time.Second, "1s  read the history|-1|")
 		cancel()
 		bar.Clear()

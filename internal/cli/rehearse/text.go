@@ -9,7 +9,7 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/render"
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/diag"
-	"github.com/syncsh/syncsh/internal/history"
+	"github.com/syncsh/syncsh/internal/history/rehearsal"
 	"github.com/syncsh/syncsh/internal/shell/luatext"
 	"github.com/syncsh/syncsh/luafsm"
 )
@@ -74,7 +74,7 @@ func isWitnessedLoss(d diag.Diagnostic) bool {
 }
 
 // writeSummary writes the last line of the report, which must not claim more than was checked.
-func writeSummary(w io.Writer, r *history.Rehearsal, differ bool, found []diag.Diagnostic) error {
+func writeSummary(w io.Writer, r *rehearsal.Rehearsal, differ bool, found []diag.Diagnostic) error {
 	fmt.Fprintf(w, "%s from index %d to %d", tty.Count(int(r.Calls()), "call"), r.From, r.To)
 	switch {
 	case r.Calls() == 0:
@@ -99,7 +99,7 @@ func writeSummary(w io.Writer, r *history.Rehearsal, differ bool, found []diag.D
 	return err
 }
 
-func writePending(w io.Writer, p history.PendingTimers, migrates bool) {
+func writePending(w io.Writer, p rehearsal.PendingTimers, migrates bool) {
 	if p.Fired+p.Replayed == 0 {
 		return
 	}
@@ -115,14 +115,14 @@ func writePending(w io.Writer, p history.PendingTimers, migrates bool) {
 	}
 	fmt.Fprintln(w)
 	for _, f := range p.Failures {
-		fmt.Fprintf(w, "%7d x %s: %s\n      %s\n        is  %s\n", f.Timers, history.FailsNow, f.Error, f.Method, luatext.ResultText(f.Result))
+		fmt.Fprintf(w, "%7d x %s: %s\n      %s\n        is  %s\n", f.Timers, rehearsal.FailsNow, f.Error, f.Method, luatext.ResultText(f.Result))
 	}
 	if len(p.Differences) > 0 {
 		fmt.Fprintf(w, "other state after the pending timers (deployed -> new scripts):\n%s\n", strings.Join(p.Differences, "\n"))
 	}
 }
 
-func writeMethod(w io.Writer, m *history.Method) error {
+func writeMethod(w io.Writer, m *rehearsal.Method) error {
 	if m.OneOff() {
 		fmt.Fprintln(w, "one-off chunks, which never run again and so don't fail the rehearsal:")
 	}
@@ -137,12 +137,12 @@ func writeMethod(w io.Writer, m *history.Method) error {
 
 // costChanges reports whether a method's calls take notably more or fewer instructions: at least
 // twice or at most half as many, or a quarter more or fewer if that is 1,000 per call.
-func costChanges(m *history.Method) bool {
+func costChanges(m *rehearsal.Method) bool {
 	low, high := min(m.Was, m.Now)/m.Calls, max(m.Was, m.Now)/m.Calls
 	return high > low && (high >= 2*low || high-low >= max(low/4, 1000))
 }
 
-func writeMigration(w io.Writer, g *history.Migration, index uint64) {
+func writeMigration(w io.Writer, g *rehearsal.Migration, index uint64) {
 	switch changes := strings.Join(g.Changes, "\n"); {
 	case g.CreatesOnly && changes == "":
 	case g.CreatesOnly:
@@ -182,7 +182,7 @@ func someObjects(names []string) string {
 }
 
 // firstCall returns the example of a difference. A tick is shown as the call of its timer.
-func firstCall(d *history.Difference) (luatext.LogCommand, error) {
+func firstCall(d *rehearsal.Difference) (luatext.LogCommand, error) {
 	logged, err := luatext.DecodeLogCommand(d.Command)
 	if err != nil || d.Timer == nil {
 		return logged, err
@@ -192,7 +192,7 @@ func firstCall(d *history.Difference) (luatext.LogCommand, error) {
 	return call, err
 }
 
-func writeDifference(w io.Writer, d *history.Difference) error {
+func writeDifference(w io.Writer, d *rehearsal.Difference) error {
 	call, err := firstCall(d)
 	if err != nil {
 		return err
@@ -204,8 +204,8 @@ func writeDifference(w io.Writer, d *history.Difference) error {
 	fmt.Fprintf(w, "%7d x %s\n      %d  %s  %s  %s\n", d.Calls, text, d.Index, render.LogTime(d.Clock), call.Who(), call.Text)
 	const indent = "        "
 	switch {
-	case d.Kind == history.OtherEvents:
-	case d.Kind != history.OtherState:
+	case d.Kind == rehearsal.OtherEvents:
+	case d.Kind != rehearsal.OtherState:
 		was, is := luatext.ResultTexts(d.Was, d.Is)
 		fmt.Fprintf(w, "%swas %s\n%sis  %s\n", indent, was, indent, is)
 		if was == is {

@@ -1,5 +1,5 @@
 // Package rehearse decides whether a rehearsal passes, and writes the report of `syncsh rehearse`.
-// internal/history runs the rehearsal.
+// internal/history/rehearsal runs the rehearsal.
 package rehearse
 
 import (
@@ -9,13 +9,13 @@ import (
 
 	"github.com/syncsh/syncsh/internal/cli/tty"
 	"github.com/syncsh/syncsh/internal/diag"
-	"github.com/syncsh/syncsh/internal/history"
+	"github.com/syncsh/syncsh/internal/history/rehearsal"
 	"github.com/syncsh/syncsh/luafsm"
 )
 
 // A Verdict is a rehearsal with its diagnostics.
 type Verdict struct {
-	rehearsal *history.Rehearsal
+	rehearsal *rehearsal.Rehearsal
 	own       []diag.Diagnostic // those of the rehearsal itself
 	all       []diag.Diagnostic // also those of the deploy, and the doubts about the history
 	fails     bool
@@ -23,7 +23,7 @@ type Verdict struct {
 
 // Judge applies a policy to a rehearsal, and removes the silenced diagnostics from r.Report. The doubts
 // about the history count, but the text report leaves it to the caller to print them.
-func Judge(r *history.Rehearsal, policy diag.Policy, doubts []diag.Diagnostic) Verdict {
+func Judge(r *rehearsal.Rehearsal, policy diag.Policy, doubts []diag.Diagnostic) Verdict {
 	found := diag.Collector{Policy: policy}
 	for _, s := range r.Deployed.Scripts {
 		found.Honour(s.Name, s.Source)
@@ -50,21 +50,21 @@ func (v Verdict) Passes() bool { return !v.fails && !v.Untested() }
 // Untested reports whether no call could be compared.
 func (v Verdict) Untested() bool { return v.rehearsal.Calls() == failedChunks(v.rehearsal) }
 
-func failsNow(r *history.Rehearsal) bool {
-	return len(r.Pending.Failures) > 0 || slices.ContainsFunc(r.Methods, func(m *history.Method) bool { return !m.OneOff() && m.Failures() > 0 })
+func failsNow(r *rehearsal.Rehearsal) bool {
+	return len(r.Pending.Failures) > 0 || slices.ContainsFunc(r.Methods, func(m *rehearsal.Method) bool { return !m.OneOff() && m.Failures() > 0 })
 }
 
 // differs reports whether a call, a pending timer or the migration has other effects than expected.
 // Chunks of exec don't count, because they never run again.
-func differs(r *history.Rehearsal) bool {
+func differs(r *rehearsal.Rehearsal) bool {
 	if g := r.Migration; g != nil && len(g.Differences) > 0 {
 		return true
 	}
-	return len(r.Pending.Differences) > 0 || slices.ContainsFunc(r.Methods, func(m *history.Method) bool { return !m.OneOff() && len(m.Differences) > 0 })
+	return len(r.Pending.Differences) > 0 || slices.ContainsFunc(r.Methods, func(m *rehearsal.Method) bool { return !m.OneOff() && len(m.Differences) > 0 })
 }
 
 // rehearsalDiagnostics returns what a rehearsal has found, beyond the report of its deploy.
-func rehearsalDiagnostics(r *history.Rehearsal) (list []diag.Diagnostic) {
+func rehearsalDiagnostics(r *rehearsal.Rehearsal) (list []diag.Diagnostic) {
 	if r.Migration != nil {
 		list = migrationDiagnostics(r)
 	}
@@ -77,7 +77,7 @@ func rehearsalDiagnostics(r *history.Rehearsal) (list []diag.Diagnostic) {
 	return list
 }
 
-func migrationDiagnostics(r *history.Rehearsal) (list []diag.Diagnostic) {
+func migrationDiagnostics(r *rehearsal.Rehearsal) (list []diag.Diagnostic) {
 	add := func(object string, d diag.Diagnostic) {
 		o, _ := r.Deployed.Object(object)
 		definition, _ := r.Deployed.Object(cmp.Or(o.Prototype, object))
@@ -106,7 +106,7 @@ func migrationDiagnostics(r *history.Rehearsal) (list []diag.Diagnostic) {
 
 // lossDiagnostic describes a loss. Without the replay as a witness it is only a warning, because the rows
 // may be meant to go.
-func lossDiagnostic(l history.Loss, culprit string) diag.Diagnostic {
+func lossDiagnostic(l rehearsal.Loss, culprit string) diag.Diagnostic {
 	extent := tty.Count(l.Count, l.Unit)
 	if l.Witnessed {
 		return diag.New(diag.DataRemoved, "%s loses data: %s lacks %s that the replay has in %s", culprit, l.Object, extent, l.Path)
@@ -117,8 +117,8 @@ func lossDiagnostic(l history.Loss, culprit string) diag.Diagnostic {
 }
 
 // failedChunks returns the number of exec chunks that fail with the new scripts.
-func failedChunks(r *history.Rehearsal) uint64 {
-	if i := slices.IndexFunc(r.Methods, (*history.Method).OneOff); i >= 0 {
+func failedChunks(r *rehearsal.Rehearsal) uint64 {
+	if i := slices.IndexFunc(r.Methods, (*rehearsal.Method).OneOff); i >= 0 {
 		return r.Methods[i].Failures()
 	}
 	return 0

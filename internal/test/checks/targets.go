@@ -36,7 +36,7 @@ var soakTargets = []target{
 	tests(1, "internal/cli/deploy", "DirectoryKeepsInstancesWorking"),
 	{unit{step: "internal/cli/deploy", run: "^TestNoPcallChangesSilently$", seeds: "1000"}, 1, 1},
 	tests(1, "internal/cli/sqlquery", "RangesEqualTheFullCopy|ShortcutEqualsTheFullCopy"),
-	tests(1, "internal/history", "DirectoryFailsWheneverAFileCrashesAlone"),
+	tests(1, "internal/history/rehearsal", "DirectoryFailsWheneverAFileCrashesAlone"),
 
 	{unit{step: "chaos", run: "^TestChaos$"}, 4, 3},
 	{unit{step: "chaos", run: "^TestOutages$", seeds: "2"}, 2, 3},

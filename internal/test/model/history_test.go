@@ -11,6 +11,7 @@ import (
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/diag"
 	"github.com/syncsh/syncsh/internal/history"
+	"github.com/syncsh/syncsh/internal/history/rehearsal"
 	"github.com/syncsh/syncsh/persist"
 	"github.com/syncsh/syncsh/raft"
 )
@@ -145,7 +146,7 @@ func deployRefusal(r *run, scripts []command.Script, after raft.Index) string {
 }
 
 func rehearse(r *run, p *history.Past, scripts []command.Script, from, to raft.Index) error {
-	found, err := p.Rehearse(context.Background(), scripts, uint64(from), uint64(to))
+	found, err := rehearsal.Of(p).Rehearse(context.Background(), scripts, uint64(from), uint64(to))
 	unfinished := r.steps[to].runningMigrations+r.steps[to].haltedMigrations > 0
 	if err != nil {
 		if unfinished || strings.Contains(err.Error(), "quota") {
@@ -192,7 +193,7 @@ func rehearse(r *run, p *history.Past, scripts []command.Script, from, to raft.I
 }
 
 // firstDifference returns the earliest difference, if any. The later ones may be its consequences.
-func firstDifference(found *history.Rehearsal) (method *history.Method, first *history.Difference) {
+func firstDifference(found *rehearsal.Rehearsal) (method *rehearsal.Method, first *rehearsal.Difference) {
 	for _, m := range found.Methods {
 		for _, d := range m.Differences {
 			if first == nil || d.Index < first.Index {
@@ -208,7 +209,7 @@ const newRules = 15
 
 // followsFromRenewal reports whether a difference is that of a call that was logged under a script's old rules. The
 // rehearsal runs it under those that a deploy would get: pcall is a savepoint, and the object is strict.
-func followsFromRenewal(p *history.Past, found *history.Rehearsal, m *history.Method, d *history.Difference) bool {
+func followsFromRenewal(p *history.Past, found *rehearsal.Rehearsal, m *rehearsal.Method, d *rehearsal.Difference) bool {
 	refused := strings.Contains(d.Error, "expected integer, got string") || strings.Contains(d.Error, "tidy is private")
 	if found.Version < newRules || (!refused && !strings.HasSuffix(m.Name, ":attempt")) {
 		return false
@@ -221,7 +222,7 @@ func followsFromRenewal(p *history.Past, found *history.Rehearsal, m *history.Me
 // followsFromFinishing reports whether a difference is to be expected once the rehearsed scripts have
 // finished a migration that stayed halted in the log. The state then has another size, and the timers
 // that waited for the migration run. One of their methods fails at random, and the scripts may omit another.
-func followsFromFinishing(m *history.Method, d *history.Difference, deployed *command.Description) bool {
+func followsFromFinishing(m *rehearsal.Method, d *rehearsal.Difference, deployed *command.Description) bool {
 	if strings.Contains(d.Error, "state quota exceeded") {
 		return true
 	}
@@ -236,9 +237,9 @@ func followsFromFinishing(m *history.Method, d *history.Difference, deployed *co
 
 // parksTimerAgain reports whether a difference is that of a tick whose timer, having been retried, went back to
 // waiting for a halted migration. Where the scripts have finished that migration, the timer has run already.
-func parksTimerAgain(r *run, d *history.Difference) bool {
+func parksTimerAgain(r *run, d *rehearsal.Difference) bool {
 	before, s := r.steps[d.Index-1], r.steps[d.Index]
-	return d.Kind == history.OtherResult && s.command.Kind == command.Tick && s.failedTimers > before.failedTimers
+	return d.Kind == rehearsal.OtherResult && s.command.Kind == command.Tick && s.failedTimers > before.failedTimers
 }
 
 // callsAfterLoads counts the calls in (from, to] that follow the commit of a load in the same entry.
