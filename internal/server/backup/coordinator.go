@@ -93,7 +93,8 @@ type Coordinator struct {
 
 	schedule *schedule // belongs to BackUp
 
-	mu sync.Mutex // guards the rest
+	mu     sync.Mutex // guards the rest
+	epochs epochs
 	roles
 	view
 	uploads

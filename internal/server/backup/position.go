@@ -23,7 +23,6 @@ type view struct {
 	safe    uint64    // the highest index that is known to be restorable
 
 	listedAt   time.Time
-	revision   int    // counts this node's changes to the backups, each of which outdates the listings in flight
 	unverified string // the backup that this node is storing, and may yet delete
 
 	left          verdict  // on the last timeline that Tidy has found unfit
@@ -33,6 +32,7 @@ type view struct {
 
 // A position is what an uploader knows about its timeline. Coordinator.mu guards the fields after rival.
 type position struct {
+	foundIn  epoch
 	timeline timelineStore
 	begin    int64 // in Unix milliseconds
 	rival    rival
@@ -155,6 +155,7 @@ func (p *position) addGap(gap Range) {
 
 // forgetPosition makes Upload resume. c.mu is held.
 func (c *Coordinator) forgetPosition() {
+	c.epochs.advance(ofPosition)
 	c.at = nil
 	c.awaited = 0
 	c.uploadAt = time.Time{}
@@ -169,8 +170,12 @@ func (c *Coordinator) forgetPosition() {
 func (c *Coordinator) list(ctx context.Context, limit time.Duration) ([]File, error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	var before view
-	c.locked(func() { before = c.view })
+	var began epoch
+	var unverified string
+	c.locked(func() {
+		began = c.epochs.current
+		unverified = c.unverified
+	})
 	files, err := c.Store.List(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("list %s: %w", c.Store.Location(""), err)
@@ -178,9 +183,9 @@ func (c *Coordinator) list(ctx context.Context, limit time.Duration) ([]File, er
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	files = withoutIfNewest(files, c.unverified)
-	files = withoutIfNewest(files, before.unverified)
+	files = withoutIfNewest(files, unverified)
 	c.listedAt = c.Host.Now()
-	if c.at != nil && c.at == before.at && c.revision == before.revision {
+	if c.at != nil && !c.epochs.changedSince(began, ofPosition, ofBackups) {
 		c.updatePosition(files)
 	}
 	return files, nil
@@ -214,7 +219,7 @@ func (c *Coordinator) updatePosition(files []File) {
 func (c *Coordinator) noteBackups(change func(at *position, backups []Name) []Name) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.revision++
+	c.epochs.advance(ofBackups)
 	if at := c.at; at != nil {
 		at.setBackups(change(at, slices.Clone(at.backups)))
 		c.requestTidy()

@@ -38,7 +38,7 @@ func (c *Coordinator) leave(at *position, why string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.left = verdict{at.timeline.Timeline, why}
-	if c.at == at {
+	if c.holds(at) {
 		c.forgetPosition()
 		c.safe = 0
 	}
@@ -48,7 +48,11 @@ func (c *Coordinator) leave(at *position, why string) {
 // node, it only sets c.awaited.
 func (c *Coordinator) resume(ctx context.Context) error {
 	var role role
-	c.locked(func() { role = c.role })
+	var began epoch
+	c.locked(func() {
+		role = c.role
+		began = c.epochs.current
+	})
 	files, err := c.list(ctx, listSlowAfter)
 	if err != nil {
 		return err
@@ -58,7 +62,7 @@ func (c *Coordinator) resume(ctx context.Context) error {
 	case err != nil:
 		return err
 	case why != "" && role != uploading:
-		c.await(role, math.MaxUint64, 0)
+		c.await(began, math.MaxUint64, 0)
 		return nil
 	case why != "":
 		c.locked(func() { c.safe = 0 })
@@ -67,7 +71,7 @@ func (c *Coordinator) resume(ctx context.Context) error {
 		}
 	}
 	if highest := max(at.end, at.newest()); highest > c.applied() {
-		c.await(role, highest, at.restorable())
+		c.await(began, highest, at.restorable())
 		return nil
 	}
 	if at.begin == 0 {
@@ -79,7 +83,9 @@ func (c *Coordinator) resume(ctx context.Context) error {
 		}
 	}
 	c.locked(func() {
-		if c.role == role {
+		if !c.epochs.changedSince(began, ofRole) {
+			c.epochs.advance(ofPosition)
+			at.foundIn = c.epochs.current
 			c.at = at
 			c.requestTidy()
 			c.requestPoll()
@@ -89,10 +95,10 @@ func (c *Coordinator) resume(ctx context.Context) error {
 }
 
 // await postpones resume until the host has applied an index, unless its role has changed.
-func (c *Coordinator) await(role role, index, safe uint64) {
+func (c *Coordinator) await(began epoch, index, safe uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.role == role {
+	if !c.epochs.changedSince(began, ofRole) {
 		c.awaited = index
 		c.safe = safe
 	}

@@ -93,6 +93,7 @@ func (c *Coordinator) chooseRole(now time.Time) {
 	leader := c.Host.Leader()
 	if leader != 0 && leader != c.leader {
 		c.leader = leader
+		c.epochs.advance(ofLeader)
 		c.assigned = false
 		c.followAt = time.Time{}
 	}
@@ -113,18 +114,19 @@ func (c *Coordinator) chooseRole(now time.Time) {
 		c.forgetPosition()
 	}
 	c.role = role
+	c.epochs.advance(ofRole)
 	c.roleSince = now
 }
 
 // Follow asks the cluster which node is responsible, and how far that node has come.
 func (c *Coordinator) Follow(ctx context.Context) {
 	var due bool
-	var leader raft.ID
+	var began epoch
 	c.locked(func() {
 		now := c.Host.Now()
 		if due = !now.Before(c.followAt); due {
 			c.followAt = now.Add(standInPoll)
-			leader = c.leader
+			began = c.epochs.current
 		}
 	})
 	if !due {
@@ -135,7 +137,7 @@ func (c *Coordinator) Follow(ctx context.Context) {
 		return
 	}
 	c.locked(func() {
-		if c.leader == leader { // otherwise the status may be outdated, and Follow is due again
+		if !c.epochs.changedSince(began, ofLeader) { // otherwise the status may be outdated, and Follow is due again
 			c.hear(status)
 		}
 	})

@@ -139,10 +139,15 @@ func (c *Coordinator) ship(ctx context.Context, at *position, began time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := c.Host.Now()
+	if !c.holds(at) {
+		c.failure = err
+		c.uploadAt = now.Add(WatchEvery)
+		return
+	}
 	if c.stuck.IsZero() {
 		c.stuck = now
 	}
-	if c.at != at || c.role != uploading || (!lacks.certain && now.Sub(c.stuck) < diskWait) {
+	if c.role != uploading || (!lacks.certain && now.Sub(c.stuck) < diskWait) {
 		c.failure = err
 		c.uploadAt = now.Add(min(max(now.Sub(c.stuck), WatchEvery), uploadRetryMax))
 		return
