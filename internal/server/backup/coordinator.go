@@ -83,10 +83,13 @@ type Host interface {
 // all have the same committed entries, and at worst a race causes an extra backup. Nothing in the node waits for a
 // Coordinator or keeps anything for it: it reads the latest entries from a bounded buffer, and older ones from the history.
 //
-// A Coordinator has no goroutine or clock of its own, so that the simulator can run it. Its host calls Watch
-// periodically, and the four tasks Follow, Upload, Tidy and BackUp when Watch asks for them. All five may run
-// concurrently, but each only once at a time. The tasks share one view of the destination, the position. Only
-// resume decides which timeline that is on; the others drop the position when they have a doubt.
+// A Coordinator has no goroutine of its own, so that the simulator can run it. Its host calls Watch periodically, and
+// the four tasks Follow, Upload, Tidy and BackUp when Watch asks for them. All five may run concurrently, but each
+// only once at a time. The tasks share one view of the destination, the position. Only resume decides which timeline
+// that is on; the others drop the position when they have a doubt. The node's state is its role and its phase.
+//
+// Schedules, pauses and alarms follow the host's clock. The timeouts of requests don't: they are deadlines of contexts,
+// which run on the system's clock. They never expire in the simulator, whose destination ends a hung request itself.
 type Coordinator struct {
 	Config
 	Host Host
@@ -96,6 +99,8 @@ type Coordinator struct {
 	mu     sync.Mutex // guards the rest
 	epochs epochs
 	roles
+	progress
+	shortage shortage
 	view
 	uploads
 	tidying

@@ -29,7 +29,7 @@ func (c *Coordinator) whyBehind() string {
 	switch {
 	case c.failure != nil:
 		return c.failure.Error()
-	case c.at != nil && !c.at.isContiguous():
+	case c.hasPosition() && !c.at.isContiguous():
 		return "they need a new backup, which has not finished"
 	case c.committed > c.applied():
 		return "this node is behind the cluster"

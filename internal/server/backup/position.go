@@ -18,9 +18,7 @@ const (
 
 // view is the part of a Coordinator that says what the destination holds.
 type view struct {
-	at      *position // nil until resume has found it
-	awaited uint64    // resume waits until the host has applied this index
-	safe    uint64    // the highest index that is known to be restorable
+	safe uint64 // the highest index that is known to be restorable
 
 	listedAt   time.Time
 	unverified string // the backup that this node is storing, and may yet delete
@@ -156,12 +154,10 @@ func (p *position) addGap(gap Range) {
 // forgetPosition makes Upload resume. c.mu is held.
 func (c *Coordinator) forgetPosition() {
 	c.epochs.advance(ofPosition)
-	c.at = nil
-	c.awaited = 0
+	c.becomeResuming()
 	c.uploadAt = time.Time{}
 	c.backoff = 0
 	c.failure = nil
-	c.stuck = time.Time{}
 	c.tidyFailures = 0
 }
 
@@ -185,7 +181,7 @@ func (c *Coordinator) list(ctx context.Context, limit time.Duration) ([]File, er
 	files = withoutIfNewest(files, c.unverified)
 	files = withoutIfNewest(files, unverified)
 	c.listedAt = c.Host.Now()
-	if c.at != nil && !c.epochs.changedSince(began, ofPosition, ofBackups) {
+	if c.hasPosition() && !c.epochs.changedSince(began, ofPosition, ofBackups) {
 		c.updatePosition(files)
 	}
 	return files, nil

@@ -44,8 +44,8 @@ func (c *Coordinator) leave(at *position, why string) {
 	}
 }
 
-// resume finds where the cluster's log ends in the destination, and sets c.at. If the destination is ahead of this
-// node, it only sets c.awaited.
+// resume finds where the cluster's log ends in the destination, and begins shipping there. If the destination is
+// ahead of this node, the node awaits it instead.
 func (c *Coordinator) resume(ctx context.Context) error {
 	var role role
 	var began epoch
@@ -86,7 +86,7 @@ func (c *Coordinator) resume(ctx context.Context) error {
 		if !c.epochs.changedSince(began, ofRole) {
 			c.epochs.advance(ofPosition)
 			at.foundIn = c.epochs.current
-			c.at = at
+			c.becomeShipping(at)
 			c.requestTidy()
 			c.requestPoll()
 		}
@@ -99,7 +99,7 @@ func (c *Coordinator) await(began epoch, index, safe uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.epochs.changedSince(began, ofRole) {
-		c.awaited = index
+		c.becomeAwaiting(index)
 		c.safe = safe
 	}
 }

@@ -31,7 +31,7 @@ type inspections struct {
 }
 
 func (c *Coordinator) checkDue(now time.Time) bool {
-	return c.role == uploading && c.at != nil && now.Sub(c.checkedAt) >= checkEvery
+	return c.role == uploading && c.hasPosition() && now.Sub(c.checkedAt) >= checkEvery
 }
 
 // check lists the destination of a quiet cluster, which would otherwise call its state restorable until its next backup.

@@ -32,14 +32,12 @@ const (
 
 // uploads is the part of a Coordinator that concerns Upload.
 type uploads struct {
-	exposure        exposure
-	uploaded        sample // the entries up to its index have been in the destination since its time
-	pausedForBackup bool   // a backup needs the room, so nothing else is written
+	exposure exposure
+	uploaded sample // the entries up to its index have been in the destination since its time
 
 	uploadAt time.Time
 	backoff  time.Duration
-	failure  error     // of the last upload
-	stuck    time.Time // since when the next entry has been neither in the buffer nor on the disk
+	failure  error // of the last upload
 }
 
 // release drops the entries from the buffer that the destination has had for recentKept. c.mu is held.
@@ -49,7 +47,7 @@ func (c *Coordinator) release(now time.Time) {
 	}
 	c.Host.Recent().Release(c.uploaded.index)
 	c.uploaded = sample{c.safe, now}
-	if c.at != nil { // a backup may be ahead of the log
+	if c.hasPosition() { // a backup may be ahead of the log
 		c.uploaded.index = min(c.safe, c.at.end)
 	}
 }
@@ -63,22 +61,24 @@ func within(ctx context.Context, bytes int64) (context.Context, context.CancelFu
 }
 
 func (c *Coordinator) uploadDue(now time.Time) bool {
-	if c.role == standingBy || c.pausedForBackup {
+	if c.role == standingBy || c.shortage.has(forBackup) {
 		return false
 	}
 	paused := now.Before(c.uploadAt)
 	recent := c.Host.Recent()
 	_, applied := recent.Range()
 	switch {
-	case c.at == nil && c.role == rescuing && c.Host.ChangedAt() <= c.safe:
+	case !c.hasPosition() && c.role == rescuing && c.Host.ChangedAt() <= c.safe:
 		return false
-	case c.at == nil:
+	case c.phase == resuming:
+		return !paused
+	case c.phase == awaiting:
 		return !paused && applied >= c.awaited
 	case c.Delay == 0 || c.at.end == 0 || min(c.Host.ChangedAt(), applied) <= c.at.end:
 		return false
 	}
 	// Under a heavy load, the buffer would overflow within the delay.
-	return !paused || (c.backoff == 0 && c.stuck.IsZero() && recent.BytesAfter(c.at.end) > recent.Limit()/2)
+	return !paused || (c.backoff == 0 && c.phase == shipping && recent.BytesAfter(c.at.end) > recent.Limit()/2)
 }
 
 // Upload uploads the entries that are due. A failure shows in the reports of Watch.
@@ -106,7 +106,7 @@ func (c *Coordinator) Upload(ctx context.Context) {
 func (c *Coordinator) noteUpload(err error, next time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if err != nil && c.failure == nil && c.at == nil { // BackUp waits for the outcome of resume
+	if err != nil && c.failure == nil && !c.hasPosition() { // BackUp waits for the outcome of resume
 		c.requestPoll()
 	}
 	c.failure = err
@@ -122,8 +122,8 @@ func (c *Coordinator) noteUpload(err error, next time.Time) {
 	}
 	c.backoff = min(max(2*c.backoff, uploadRetryMin), uploadRetryMax)
 	c.uploadAt = c.Host.Now().Add(c.backoff)
-	if persist.IsDiskFull(err) && c.at != nil && c.at.backupAfter(c.at.start) != 0 && !c.full {
-		c.full = true
+	if persist.IsDiskFull(err) && c.hasPosition() && c.at.backupAfter(c.at.start) != 0 && !c.shortage.has(forPiece) {
+		c.shortage.begin(forPiece)
 		c.requestTidy()
 	}
 }
@@ -144,15 +144,13 @@ func (c *Coordinator) ship(ctx context.Context, at *position, began time.Time) {
 		c.uploadAt = now.Add(WatchEvery)
 		return
 	}
-	if c.stuck.IsZero() {
-		c.stuck = now
-	}
-	if c.role != uploading || (!lacks.certain && now.Sub(c.stuck) < diskWait) {
+	waited := c.becomeStuck(now)
+	if c.role != uploading || (!lacks.certain && waited < diskWait) {
 		c.failure = err
-		c.uploadAt = now.Add(min(max(now.Sub(c.stuck), WatchEvery), uploadRetryMax))
+		c.uploadAt = now.Add(min(max(waited, WatchEvery), uploadRetryMax))
 		return
 	}
-	c.stuck = time.Time{}
+	c.becomeUnstuck()
 	c.failure = nil
 	if at.end > lacks.after { // that part of the log has expired meanwhile
 		return
@@ -177,7 +175,7 @@ func (c *Coordinator) extend(ctx context.Context, at *position) error {
 		defer c.mu.Unlock()
 		at.end = max(at.end, last)
 		c.failure = nil
-		c.stuck = time.Time{}
+		c.becomeUnstuck()
 		if c.unmerged++; c.unmerged >= tidyAfter {
 			c.untidy = true
 		}
