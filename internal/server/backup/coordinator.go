@@ -165,26 +165,3 @@ func (c *Coordinator) applied() uint64 {
 	_, index := c.Host.Recent().Range()
 	return index
 }
-
-// A pause spaces out an expensive remedy while it is needed again and again.
-type pause struct {
-	began  time.Time
-	length time.Duration
-}
-
-const (
-	pauseMin = time.Second
-	// calmAfter is how long a remedy must have lasted for the next pause to be the shortest again.
-	calmAfter = 5 * time.Minute
-)
-
-func (p *pause) isOver(now time.Time) bool { return now.Sub(p.began) >= p.length }
-
-// begin starts a pause that is twice as long as the last one, up to a limit.
-func (p *pause) begin(now time.Time, limit time.Duration) {
-	if now.Sub(p.began) > p.length+calmAfter {
-		p.length = 0
-	}
-	p.began = now
-	p.length = min(max(2*p.length, pauseMin), limit)
-}

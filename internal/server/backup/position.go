@@ -155,8 +155,7 @@ func (p *position) addGap(gap Range) {
 func (c *Coordinator) forgetPosition() {
 	c.epochs.advance(ofPosition)
 	c.becomeResuming()
-	c.uploadAt = time.Time{}
-	c.backoff = 0
+	c.uploadPace = uploadPace{}
 	c.failure = nil
 	c.tidyFailures = 0
 }

@@ -178,6 +178,6 @@ func (c *Coordinator) hearUploader(log wire.BackupLogStatus) {
 	c.safe = log.Index
 	if gaps := rangesOf(log.Gaps); !slices.Equal(c.foreignGaps, gaps) {
 		c.foreignGaps = gaps
-		c.untidy = true
+		c.tidyPace.want()
 	}
 }

@@ -9,7 +9,7 @@ import (
 // standBy checks that this node could use its destination while another node takes the backups.
 // A wrong destination or a missing permission would otherwise go unnoticed until the leader changes.
 func (s *schedule) standBy(ctx context.Context, now time.Time) (ok bool) {
-	s.retryIn, s.retryAt = 0, time.Time{}
+	s.pace.endRetries()
 	limited, cancel := context.WithTimeout(ctx, slowAfter)
 	defer cancel()
 	files, err := s.listBackups(limited)

@@ -13,9 +13,6 @@ import (
 )
 
 const (
-	// The backoff after a failed upload.
-	uploadRetryMin = 200 * time.Millisecond
-	uploadRetryMax = 5 * time.Second
 	// A request is abandoned after requestWait, plus the time for its bytes at slowestBytesPerSecond.
 	// The store itself would wait for minutes.
 	requestWait           = 5 * time.Second
@@ -35,9 +32,8 @@ type uploads struct {
 	exposure exposure
 	uploaded sample // the entries up to its index have been in the destination since its time
 
-	uploadAt time.Time
-	backoff  time.Duration
-	failure  error // of the last upload
+	uploadPace uploadPace
+	failure    error // of the last upload
 }
 
 // release drops the entries from the buffer that the destination has had for recentKept. c.mu is held.
@@ -64,7 +60,7 @@ func (c *Coordinator) uploadDue(now time.Time) bool {
 	if c.role == standingBy || c.shortage.has(forBackup) {
 		return false
 	}
-	paused := now.Before(c.uploadAt)
+	paused := c.uploadPace.isPaused(now)
 	recent := c.Host.Recent()
 	_, applied := recent.Range()
 	switch {
@@ -78,7 +74,7 @@ func (c *Coordinator) uploadDue(now time.Time) bool {
 		return false
 	}
 	// Under a heavy load, the buffer would overflow within the delay.
-	return !paused || (c.backoff == 0 && c.phase == shipping && recent.BytesAfter(c.at.end) > recent.Limit()/2)
+	return !paused || (!c.uploadPace.isBackingOff() && c.phase == shipping && recent.BytesAfter(c.at.end) > recent.Limit()/2)
 }
 
 // Upload uploads the entries that are due. A failure shows in the reports of Watch.
@@ -111,17 +107,15 @@ func (c *Coordinator) noteUpload(err error, next time.Time) {
 	}
 	c.failure = err
 	if err == nil {
-		if c.backoff > 0 { // the outage may have stopped the other tasks too
-			c.tidyAt = time.Time{}
+		if c.uploadPace.isBackingOff() { // the outage may have stopped the other tasks too
+			c.tidyPace.endPause()
 			c.recovered = true
 			c.requestPoll()
 		}
-		c.backoff = 0
-		c.uploadAt = next
+		c.uploadPace.succeeded(next)
 		return
 	}
-	c.backoff = min(max(2*c.backoff, uploadRetryMin), uploadRetryMax)
-	c.uploadAt = c.Host.Now().Add(c.backoff)
+	c.uploadPace.failed(c.Host.Now())
 	if persist.IsDiskFull(err) && c.hasPosition() && c.at.backupAfter(c.at.start) != 0 && !c.shortage.has(forPiece) {
 		c.shortage.begin(forPiece)
 		c.requestTidy()
@@ -141,13 +135,13 @@ func (c *Coordinator) ship(ctx context.Context, at *position, began time.Time) {
 	now := c.Host.Now()
 	if !c.holds(at) {
 		c.failure = err
-		c.uploadAt = now.Add(WatchEvery)
+		c.uploadPace.waitForDisk(now, 0)
 		return
 	}
 	waited := c.becomeStuck(now)
 	if c.role != uploading || (!lacks.certain && waited < diskWait) {
 		c.failure = err
-		c.uploadAt = now.Add(min(max(waited, WatchEvery), uploadRetryMax))
+		c.uploadPace.waitForDisk(now, waited)
 		return
 	}
 	c.becomeUnstuck()
@@ -176,9 +170,7 @@ func (c *Coordinator) extend(ctx context.Context, at *position) error {
 		at.end = max(at.end, last)
 		c.failure = nil
 		c.becomeUnstuck()
-		if c.unmerged++; c.unmerged >= tidyAfter {
-			c.untidy = true
-		}
+		c.tidyPace.notePiece()
 	})
 	if err == nil && applied > end {
 		c.sign(ctx, at)
