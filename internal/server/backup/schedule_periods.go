@@ -5,10 +5,8 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"maps"
 	"os"
 	"slices"
-	"time"
 
 	"github.com/zeebo/xxh3"
 
@@ -20,50 +18,12 @@ import (
 // has a number for that kind ever deletes it. The copy is made as soon as the period is over, because the next
 // responsible node may lack the number, and would then let the original expire.
 
-// A periodPlan lists the copies of one kind that are to be made and deleted.
-type periodPlan struct{ missing, expired []Name }
-
-// planPeriods considers the cluster's backups up to an index.
-func (s *schedule) planPeriods(v survey, p Period, index uint64) (plan periodPlan) {
-	count := *s.Keep.count(p)
-	if count == 0 {
-		return plan
-	}
-	last := map[time.Time]Name{} // by the start of the period
-	for _, n := range slices.Backward(ranked(v.files, &v.at, index)) {
-		if !slices.Contains(s.uncopyable, n) {
-			n.Period = p
-			last[p.start(n.Time)] = n
-		}
-	}
-	copies := map[time.Time][]Name{}
-	for _, f := range v.files {
-		if n, ok := parseName(f.Name); ok && n.Cluster == v.at.timeline.Cluster && n.Period == p {
-			copies[p.start(n.Time)] = append(copies[p.start(n.Time)], n)
-		}
-	}
-	starts := slices.AppendSeq(slices.Collect(maps.Keys(last)), maps.Keys(copies))
-	starts = slices.DeleteFunc(starts, v.now.Before) // a wrong clock must not use up the number
-	slices.SortFunc(starts, func(a, b time.Time) int { return b.Compare(a) })
-	for i, start := range slices.Compact(starts) {
-		n, hasBackup := last[start]
-		isCopied := slices.ContainsFunc(copies[start], func(copied Name) bool { return !copied.Time.Before(n.Time) })
-		switch {
-		case i >= count:
-			plan.expired = append(plan.expired, copies[start]...)
-		case hasBackup && !isCopied && start.Before(p.start(v.now)):
-			plan.missing = append(plan.missing, n)
-		}
-	}
-	return plan
-}
-
 // keepPeriods makes and deletes the copies. It returns the backups that must stay, because they are still to be copied.
 func (s *schedule) keepPeriods(ctx context.Context, v survey, verified Name) (uncopied []Name, failure error) {
 	s.uncopyable = slices.DeleteFunc(s.uncopyable, func(n Name) bool { return fileOf(v.files, n).Name == "" })
 	for _, p := range periods {
 		for {
-			plan := s.planPeriods(v, p, verified.Index)
+			plan := s.retention(v).planPeriods(p, verified.Index)
 			if len(plan.missing) == 0 {
 				for _, n := range plan.expired {
 					failure = cmp.Or(failure, s.deleteExpired(ctx, n))

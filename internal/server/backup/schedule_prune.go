@@ -5,51 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/syncsh/syncsh/persist"
 )
 
-// This file decides when backups are deleted.
+// This file deletes the backups that the retention gives up.
 
-// ranked returns the cluster's scheduled backups, the most valuable first: those of the position's timeline by index,
-// and then the others by time. It leaves out those after an index. They hold a state that the cluster has lost or
-// never had, so they are neither deleted nor counted.
-func ranked(files []File, at *position, index uint64) []Name {
-	var own, others []Name
-	for _, n := range slices.Backward(scheduled(files, at.timeline.Cluster)) {
-		switch {
-		case n.Index > index:
-		case at.includes(n):
-			own = append(own, n)
-		default:
-			others = append(others, n)
-		}
-	}
-	slices.SortStableFunc(others, func(a, b Name) int { return b.Time.Compare(a.Time) })
-	return append(own, others...)
-}
-
-// expired returns the backups to delete once the verified one has been stored, oldest first. Those of one
-// interval count as one towards keep, so that the extra backups after a gap displace no older ones. A corrupt backup
-// does not count, and is deleted too.
-func expired(files []File, at *position, verified Name, keep int, every time.Duration, isCorrupt func(Name) bool) (doomed []Name) {
-	interval := func(n Name) int64 { return n.Time.Truncate(every).UnixMilli() }
-	kept := map[int64]bool{interval(verified): true}
-	oldest := verified.Time
-	for _, n := range ranked(files, at, verified.Index) {
-		switch {
-		case n.String() == verified.String():
-		case !at.includes(n) && n.Time.After(oldest): // a running copy of the cluster may rely on it
-		case (len(kept) < keep || kept[interval(n)]) && !isCorrupt(n):
-			kept[interval(n)] = true
-			oldest = n.Time
-		default:
-			doomed = append(doomed, n)
-		}
-	}
-	slices.Reverse(doomed)
-	return doomed
+func (s *schedule) retention(v survey) retention {
+	return retention{keep: s.Keep, every: s.Every, files: v.files, at: &v.at, now: v.now, unfit: s.uncopyable}
 }
 
 // prune deletes the backups that the verified one makes expire, unless the newer ones may hold a
@@ -59,9 +22,9 @@ func (s *schedule) prune(ctx context.Context, v survey, verified Name) error {
 		return nil
 	}
 	uncopied, failure := s.keepPeriods(ctx, v, verified)
-	doomed := expired(v.files, &v.at, verified, s.Keep.Newest, s.Every, func(Name) bool { return false })
+	doomed := s.retention(v).expired(verified, func(Name) bool { return false })
 	if len(doomed) > 0 { // only then are the headers worth their requests
-		doomed = expired(v.files, &v.at, verified, s.Keep.Newest, s.Every, func(n Name) bool { return s.isCorrupt(ctx, n) })
+		doomed = s.retention(v).expired(verified, func(n Name) bool { return s.isCorrupt(ctx, n) })
 	}
 	for _, n := range doomed {
 		if slices.Contains(uncopied, n) {
@@ -100,7 +63,7 @@ func (s *schedule) isCorrupt(ctx context.Context, n Name) bool {
 // backups that the next one would displace, since another program may have filled the disk. The newest always
 // stays, and must be intact.
 func (s *schedule) expireEarly(ctx context.Context, v survey) (deleted bool) {
-	stored := ranked(v.files, &v.at, s.applied())
+	stored := s.retention(v).ranked(s.applied())
 	keep := max(s.Keep.Newest-1, 1)
 	if len(stored) <= keep || s.doubtful || s.tainted {
 		return false
@@ -111,7 +74,7 @@ func (s *schedule) expireEarly(ctx context.Context, v survey) (deleted bool) {
 	}
 	var lastOfPeriod []Name
 	for _, p := range periods {
-		for _, copied := range s.planPeriods(v, p, s.applied()).missing {
+		for _, copied := range s.retention(v).planPeriods(p, s.applied()).missing {
 			lastOfPeriod = append(lastOfPeriod, copied.source())
 		}
 	}

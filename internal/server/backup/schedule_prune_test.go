@@ -178,7 +178,7 @@ func TestBackupsOfOneIntervalCountAsOne(t *testing.T) {
 	extra.Time = extra.Time.Add(time.Minute)
 	files := filesOf(old.String(), first.String(), extra.String(), verified.String())
 	for keep, want := range map[int][]Name{1: {old, first, extra}, 2: {old}, 3: nil} {
-		if got := expired(files, firstTimeline, verified, keep, time.Hour, neverCorrupt); !slices.Equal(got, want) {
+		if got := hourly(files, keep).expired(verified, neverCorrupt); !slices.Equal(got, want) {
 			t.Errorf("keep %d: %v, want %v", keep, got, want)
 		}
 	}
