@@ -5,9 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -191,25 +189,6 @@ func TestParseKeep(t *testing.T) {
 	} {
 		if got, err := ParseKeep(text); (err != nil) != (want == Keep{}) || (err == nil && got != want) {
 			t.Errorf("%q: got %v and %v, want %v", text, got, err, want)
-		}
-	}
-}
-
-// A directory on a volume that is not mounted must not pass for an unused one.
-func TestUnmountedDirectoryIsNotUnused(t *testing.T) {
-	dir := resolve(t.TempDir())
-	write := func(name string, lines ...string) string {
-		path := filepath.Join(dir, name)
-		if err := os.WriteFile(path, []byte(strings.Join(lines, "\n")), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		return path
-	}
-	fstab := write("fstab", "/dev/a / ext4", "nas:/a "+dir+`/old\040nas nfs`, "nas:/b "+dir+"/nas nfs", "#nas:/c "+dir+"/local nfs", "/dev/b none swap")
-	mounts := write("mounts", "/dev/a / ext4", "nas:/b "+dir+"/nas nfs")
-	for path, mounted := range map[string]bool{"old nas/shop": false, "old nas": false, "old nas2": true, "nas/shop": true, "local/shop": true} {
-		if err := checkMounted(filepath.Join(dir, path), fstab, mounts); (err == nil) != mounted {
-			t.Errorf("%s: %v", path, err)
 		}
 	}
 }

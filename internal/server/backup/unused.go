@@ -4,10 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 )
 
 // A new cluster needs an unused destination. It would otherwise serve an empty state in the place of one that has
@@ -45,36 +42,6 @@ func clustersIn(files []File) (clusters []string) {
 	}
 	slices.Sort(clusters)
 	return slices.Compact(clusters)
-}
-
-// checkMounted returns an error if the host's table of file systems puts dir on one that is not mounted. The directory
-// would then be empty or missing, like a new one.
-func checkMounted(dir, configuredFile, mountedFile string) error {
-	path, err := filepath.Abs(dir)
-	if err != nil {
-		return err
-	}
-	mounted := mountPoints(mountedFile)
-	if len(mounted) == 0 { // the system has no such list
-		return nil
-	}
-	for _, point := range mountPoints(configuredFile) {
-		if point != "/" && isWithin(path, point) && !slices.Contains(mounted, resolve(point)) {
-			return fmt.Errorf("%s lists %s, which is not mounted", configuredFile, point)
-		}
-	}
-	return nil
-}
-
-// mountPoints returns the mount points in a file with the format of fstab(5), or none if the file can't be read.
-func mountPoints(file string) (points []string) {
-	table, _ := os.ReadFile(file)
-	for line := range strings.Lines(string(table)) {
-		if fields := strings.Fields(line); len(fields) > 1 && !strings.HasPrefix(fields[0], "#") && filepath.IsAbs(fields[1]) {
-			points = append(points, filepath.Clean(strings.ReplaceAll(fields[1], `\040`, " ")))
-		}
-	}
-	return points
 }
 
 // reportEmptyStart raises an alarm if the cluster is about to take its first backup beside another's, from which it
