@@ -116,3 +116,12 @@ func TestFreeSpaceIgnoresTheTransferSize(t *testing.T) {
 		t.Errorf("got %d bytes, want 400 MiB", got)
 	}
 }
+
+// Amazon EFS reports nearly 8 EiB as free, and some FUSE file systems the highest count. Callers add to the result.
+func TestFreeSpaceIsCapped(t *testing.T) {
+	for _, blocks := range []uint64{1<<43 - 1, 1 << 43, 1 << 44, 1<<64 - 1} {
+		if got := availableBytes(&syscall.Statfs_t{Frsize: 1 << 20, Bavail: blocks}); got != 1<<50 {
+			t.Errorf("%d blocks of 1 MiB: got %d bytes, want 1 PiB", blocks, got)
+		}
+	}
+}
