@@ -39,9 +39,14 @@ func (c Config) checkUnused(ctx context.Context, addr string) error {
 			restore += " --addr " + command.ShellWord(addr)
 		}
 	}
+	// The newest logins may be only in the log, so it would take a whole replay to count them.
+	var logins string
+	if c.KeyFile != "" {
+		logins = "a restore leaves out all logins unless you add --users; "
+	}
 	// The other members may only be down, so the advice must not have their directories emptied.
 	return fmt.Errorf("a new cluster would start empty, but %s has backups of %s; if other nodes still have the data, start them; "+
-		"to start over, choose another directory or prefix for the backups; to restore, %s", destination, found, restore)
+		"to start over, choose another directory or prefix for the backups; %sto restore, %s", destination, found, logins, restore)
 }
 
 // absolute returns a path that holds in the operator's shell too.

@@ -33,3 +33,23 @@ func TestLoneNodeRefusesAUsedDestination(t *testing.T) {
 		}
 	}
 }
+
+// A cluster with a key would lock out its applications after the printed restore, so the advice offers --users.
+func TestAdviceOffersTheLogins(t *testing.T) {
+	used := backup.Dir(t.TempDir())
+	name := backup.Name{Time: time.Now(), Cluster: strings.Repeat("a", 32), Index: 7}
+	if err := os.WriteFile(used.Location(name.String()), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, keyFile := range []string{"", "cluster.key"} {
+		for _, observer := range []bool{false, true} {
+			var cfg Config
+			cfg.KeyFile = keyFile
+			cfg.Observer = observer
+			cfg.Backups.Store = used
+			if err := cfg.checkUnused(t.Context(), ""); err == nil || strings.Contains(err.Error(), "--users") != (keyFile != "") {
+				t.Errorf("with the key file %q, and observer=%t: %v", keyFile, observer, err)
+			}
+		}
+	}
+}
