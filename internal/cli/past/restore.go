@@ -16,7 +16,6 @@ import (
 	"github.com/syncsh/syncsh/internal/history/restore"
 	"github.com/syncsh/syncsh/internal/server/backup"
 	"github.com/syncsh/syncsh/luafsm"
-	"github.com/syncsh/syncsh/raft"
 )
 
 // A RestoreRequest is what `syncsh restore` was asked for.
@@ -209,13 +208,8 @@ func indexBeyond(l *backup.Listing, now time.Time) (index uint64) {
 // name if the cluster was idle.
 func oldestClock(a *backup.Archive) time.Time {
 	oldest := a.Backups[0]
-	r, err := a.OpenSnapshot(raft.SnapshotMeta{Index: raft.Index(oldest.Index)})
+	ms, err := clockOfBackup(a, oldest.Index)
 	if err != nil { // then no restore can start from it
-		return oldest.Time
-	}
-	defer r.Close()
-	ms, err := luafsm.ClockOfDump(r)
-	if err != nil {
 		return oldest.Time
 	}
 	return time.UnixMilli(ms)

@@ -3,6 +3,7 @@ package past
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -10,7 +11,9 @@ import (
 	"github.com/syncsh/syncsh/internal/history"
 	"github.com/syncsh/syncsh/internal/server/backup"
 	"github.com/syncsh/syncsh/internal/server/piece"
+	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/persist"
+	"github.com/syncsh/syncsh/raft"
 )
 
 // An inexactError says that a replay did not match the cluster's digest.
@@ -39,12 +42,12 @@ func (p *History) Explain(err error) error {
 		_ = p.archive.CheckSpans() // if it fails, the spans are those that the names show
 	}
 	lines := []string{strings.ReplaceAll(err.Error(), "\n", "; ")}
-	lines = append(lines, describeSpans(p.archive)...)
+	lines = append(lines, describeSpans(p.archive, restorable(p.archive))...)
 	for _, other := range p.destination.Archives { // such as the cluster from which this one was restored
 		if other == p.archive {
 			continue
 		}
-		for _, s := range other.Spans() {
+		for _, s := range restorable(other) {
 			lines = append(lines, fmt.Sprintf("%s has %s", other.Location(), describeSpan(s)))
 		}
 	}
@@ -56,8 +59,7 @@ func (p *History) Explain(err error) error {
 }
 
 // describeSpans returns a line for each span that can be restored, and for each gap after one.
-func describeSpans(a *backup.Archive) (lines []string) {
-	spans := a.Spans()
+func describeSpans(a *backup.Archive, spans []backup.Span) (lines []string) {
 	for i, s := range spans {
 		lines = append(lines, "restorable: "+describeSpan(s))
 		switch {
@@ -71,5 +73,65 @@ func describeSpans(a *backup.Archive) (lines []string) {
 }
 
 func describeSpan(s backup.Span) string {
-	return fmt.Sprintf("index %d to %d, %s to %s", s.From, s.To, s.FromTime.Format(time.RFC3339), s.ToTime.Format(time.RFC3339))
+	return fmt.Sprintf("index %d to %d, %s to %s", s.From, s.To, s.FromTime.Format(time.RFC3339Nano), s.ToTime.Format(time.RFC3339Nano))
+}
+
+// restorable returns an archive's spans as the commands list them. Resolve accepts every time within one.
+func restorable(a *backup.Archive) []backup.Span {
+	spans := a.Spans()
+	for i, s := range spans {
+		spans[i] = withExactTimes(a, s)
+	}
+	return spans
+}
+
+// withExactTimes makes a span begin no earlier than the last call in its backup. The backup's name has only the second in
+// which the backup was begun.
+func withExactTimes(a *backup.Archive, s backup.Span) backup.Span {
+	from := s.FromTime.UnixMilli()
+	if clock, err := clockOfBackup(a, s.From); err == nil { // otherwise a restore reports the error
+		from = max(from, clock)
+	}
+	s.FromTime = time.UnixMilli(from).UTC()
+	s.ToTime = time.UnixMilli(max(from, s.ToTime.UnixMilli())).UTC()
+	return s
+}
+
+// clockOfBackup returns the log clock in the backup at an index. It reads only the beginning of the file.
+func clockOfBackup(a *backup.Archive, index uint64) (ms int64, err error) {
+	r, err := a.OpenSnapshot(raft.SnapshotMeta{Index: raft.Index(index)})
+	if err != nil {
+		return 0, err
+	}
+	defer r.Close()
+	return luafsm.ClockOfDump(r)
+}
+
+// listedSpan returns the last of a destination's spans that includes a time.
+func (p *History) listedSpan(ms int64) (backup.Span, bool) {
+	if p.archive == nil {
+		return backup.Span{}, false
+	}
+	for _, s := range slices.Backward(p.archive.Spans()) {
+		if ms < s.FromTime.UnixMilli() {
+			continue
+		}
+		if s = withExactTimes(p.archive, s); s.FromTime.UnixMilli() <= ms && ms <= s.ToTime.UnixMilli() {
+			return s, true
+		}
+	}
+	return backup.Span{}, false
+}
+
+// indexAt is like IndexAt, but also accepts the end of a span that a gap follows. The log alone can't show that no
+// call in the gap precedes that time.
+func (p *History) indexAt(ms int64) (uint64, error) {
+	index, err := p.IndexAt(ms)
+	if _, isMissing := errors.AsType[*history.MissingError](err); !isMissing {
+		return index, err
+	}
+	if s, isListed := p.listedSpan(ms); isListed && ms >= p.archive.ClockAt(s.To) {
+		return s.To, nil
+	}
+	return 0, err
 }
