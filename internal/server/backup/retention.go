@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"maps"
 	"slices"
 	"time"
 )
@@ -54,42 +53,4 @@ func (r retention) expired(verified Name, isCorrupt func(Name) bool) (doomed []N
 	}
 	slices.Reverse(doomed)
 	return doomed
-}
-
-// A periodPlan lists the copies of one kind that are to be made and deleted.
-type periodPlan struct{ missing, expired []Name }
-
-// planPeriods considers the cluster's backups up to an index.
-func (r retention) planPeriods(p Period, index uint64) (plan periodPlan) {
-	count := *r.keep.count(p)
-	if count == 0 {
-		return plan
-	}
-	last := map[time.Time]Name{} // by the start of the period
-	for _, n := range slices.Backward(r.ranked(index)) {
-		if !slices.Contains(r.unfit, n) {
-			n.Period = p
-			last[p.start(n.Time)] = n
-		}
-	}
-	copies := map[time.Time][]Name{}
-	for _, f := range r.files {
-		if n, ok := parseName(f.Name); ok && n.Cluster == r.at.timeline.Cluster && n.Period == p {
-			copies[p.start(n.Time)] = append(copies[p.start(n.Time)], n)
-		}
-	}
-	starts := slices.AppendSeq(slices.Collect(maps.Keys(last)), maps.Keys(copies))
-	starts = slices.DeleteFunc(starts, r.now.Before) // a wrong clock must not use up the number
-	slices.SortFunc(starts, func(a, b time.Time) int { return b.Compare(a) })
-	for i, start := range slices.Compact(starts) {
-		n, hasBackup := last[start]
-		isCopied := slices.ContainsFunc(copies[start], func(copied Name) bool { return !copied.Time.Before(n.Time) })
-		switch {
-		case i >= count:
-			plan.expired = append(plan.expired, copies[start]...)
-		case hasBackup && !isCopied && start.Before(p.start(r.now)):
-			plan.missing = append(plan.missing, n)
-		}
-	}
-	return plan
 }

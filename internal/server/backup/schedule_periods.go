@@ -3,8 +3,10 @@ package backup
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"slices"
 
@@ -18,43 +20,56 @@ import (
 // has a number for that kind ever deletes it. The copy is made as soon as the period is over, because the next
 // responsible node may lack the number, and would then let the original expire.
 
-// keepPeriods makes and deletes the copies. It returns the backups that must stay, because they are still to be copied.
-func (s *schedule) keepPeriods(ctx context.Context, v survey, verified Name) (uncopied []Name, failure error) {
+// keepPeriods makes and deletes the copies. It returns the backups that must stay, because their periods lack a copy.
+func (s *schedule) keepPeriods(ctx context.Context, v survey, verified Name) (needed []Name, failure error) {
 	s.uncopyable = slices.DeleteFunc(s.uncopyable, func(n Name) bool { return fileOf(v.files, n).Name == "" })
 	for _, p := range periods {
-		for {
-			plan := s.retention(v).planPeriods(p, verified.Index)
-			if len(plan.missing) == 0 {
-				for _, n := range plan.expired {
-					failure = cmp.Or(failure, s.deleteExpired(ctx, n))
-				}
-				break
+		plan, err := s.copyMissing(ctx, &v, p, verified.Index)
+		switch {
+		case err == nil:
+			for _, n := range plan.expired {
+				failure = cmp.Or(failure, s.deleteExpired(ctx, n))
 			}
-			next := plan.missing[0]
-			s.deleteAbandoned(ctx, v)
-			if err := s.copyBackup(ctx, next); err == nil {
-				v.files = append(slices.Clip(v.files), File{Name: next.String()})
-			} else if isLost(err) && s.isUnfit(ctx, next.source()) { // the backup before it takes its place
-				s.uncopyable = append(s.uncopyable, next.source())
-			} else {
-				for _, n := range plan.missing {
-					uncopied = append(uncopied, n.source())
-				}
-				failure = cmp.Or(failure, fmt.Errorf("keep a %s backup: %w", p, err))
-				break
+			continue
+		case persist.IsDiskFull(err): // the earlier backups of those periods must make room for the copies
+			for _, n := range plan.missing {
+				needed = append(needed, n.source())
 			}
+		default:
+			needed = append(needed, plan.candidates...)
 		}
+		failure = cmp.Or(failure, fmt.Errorf("keep a %s backup: %w", p, err))
 	}
-	return uncopied, failure
+	return needed, failure
 }
 
-// isUnfit reports whether a backup is corrupt or refused, and raises the alarm if so.
+// copyMissing makes the copies of one kind, and adds them to the survey. It returns what remains to be done.
+func (s *schedule) copyMissing(ctx context.Context, v *survey, p Period, index uint64) (periodPlan, error) {
+	for {
+		plan := s.retention(*v).planPeriods(p, index)
+		if len(plan.missing) == 0 {
+			return plan, nil
+		}
+		next := plan.missing[0]
+		s.deleteAbandoned(ctx, *v)
+		switch err := s.copyBackup(ctx, next); {
+		case err == nil:
+			v.files = append(slices.Clip(v.files), File{Name: next.String()})
+		case isRuledOut(err) && s.isUnfit(ctx, next.source()): // the backup before it takes its place
+			s.uncopyable = append(s.uncopyable, next.source())
+		default:
+			return plan, err
+		}
+	}
+}
+
+// isUnfit reports whether a backup is ruled out. It raises the alarm, unless another node may have let the backup expire.
 func (s *schedule) isUnfit(ctx context.Context, n Name) bool {
 	_, err := checkStored(ctx, s.Store, n.String())
-	if isLost(err) {
+	if isRuledOut(err) && !errors.Is(err, fs.ErrNotExist) {
 		s.Host.BackupCorrupt(err)
 	}
-	return isLost(err)
+	return isRuledOut(err)
 }
 
 // copyBackup verifies a backup, and stores it under the name of its copy.

@@ -21,13 +21,13 @@ func (s *schedule) prune(ctx context.Context, v survey, verified Name) error {
 	if s.undecided {
 		return nil
 	}
-	uncopied, failure := s.keepPeriods(ctx, v, verified)
+	needed, failure := s.keepPeriods(ctx, v, verified)
 	doomed := s.retention(v).expired(verified, func(Name) bool { return false })
 	if len(doomed) > 0 { // only then are the headers worth their requests
 		doomed = s.retention(v).expired(verified, func(n Name) bool { return s.isCorrupt(ctx, n) })
 	}
 	for _, n := range doomed {
-		if slices.Contains(uncopied, n) {
+		if slices.Contains(needed, n) {
 			continue
 		}
 		if err := s.deleteExpired(ctx, n); err != nil {

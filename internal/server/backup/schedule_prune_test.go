@@ -123,7 +123,7 @@ func TestCopyOfAPeriodAfterFaults(t *testing.T) {
 	s.Keep.Newest = 1
 	r.store.unreadable = s.last.Location
 	r.write()
-	r.advanceAndCheck(24*time.Hour, "backup_", 27*60, 51*60)
+	r.advanceAndCheck(24*time.Hour, "backup_", 26*60, 27*60, 51*60)
 	r.store.unreadable = ""
 	r.advanceAndCheck(time.Hour, "", 51*60)
 	r.expectCopies("daily 11-23T13", "daily 11-24T15")

@@ -230,8 +230,13 @@ func (s timelineStore) readAll(ctx context.Context, pieces []Piece, parallel int
 func isDamage(err error) bool { return errors.Is(err, persist.ErrDamage) }
 
 // isRefused reports whether the store has responded that it won't hand out a file, as for an archived one.
-// Unlike an outage, that does not pass. Both a directory and a bucket respond with fs.ErrPermission.
+// The log can't wait to see whether that passes. Both a directory and a bucket respond with fs.ErrPermission.
 func isRefused(err error) bool { return errors.Is(err, fs.ErrPermission) }
 
-// isLost reports whether a file is of no use to a restore.
+// isLost reports whether a file is of no use to a restore at present.
 func isLost(err error) bool { return isDamage(err) || isRefused(err) }
+
+// isRuledOut reports whether a file is missing, corrupt or archived. Only then may a backup be given up.
+func isRuledOut(err error) bool {
+	return errors.Is(err, fs.ErrNotExist) || isDamage(err) || errors.Is(err, ErrArchived)
+}
