@@ -10,6 +10,7 @@ import (
 // A wrong destination or a missing permission would otherwise go unnoticed until the leader changes.
 func (s *schedule) standBy(ctx context.Context, now time.Time) (ok bool) {
 	s.pace.endRetries()
+	s.unread = nil
 	limited, cancel := context.WithTimeout(ctx, slowAfter)
 	defer cancel()
 	files, err := s.listBackups(limited)

@@ -23,11 +23,10 @@ func (b *backups) storedBackup(name string) *storedBackup {
 	return nil
 }
 
-func (b *backups) noteSent(r *runner, name string) {
+func (b *backups) noteSent(name string) {
 	if !strings.HasSuffix(name, backup.Suffix) {
 		return
 	}
-	r.storing = name
 	if b.storedBackup(name) != nil {
 		return
 	}
@@ -44,11 +43,11 @@ func (b *backups) noteRead(r *runner, name string) {
 	}
 }
 
-// checkDeletion checks a member's request to delete a file, unless that is no backup, or the one that the member
-// has sent last, and may have failed to verify. Enough later backups must displace it, and the member must have read one of those.
+// checkDeletion checks a member's request to delete a file, unless that is no backup.
+// Enough later backups must displace it, and the member must have read one of those.
 func (b *backups) checkDeletion(r *runner, name string) {
 	doomed := b.storedBackup(name)
-	if doomed == nil || r.isCopy || r.ended || name == r.storing {
+	if doomed == nil || r.isCopy || r.ended {
 		return
 	}
 	if r.undecided {

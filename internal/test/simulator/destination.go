@@ -77,7 +77,7 @@ func (r remote) List(ctx context.Context) ([]backup.File, error) {
 }
 
 func (r remote) Put(ctx context.Context, name string, content *io.SectionReader) error {
-	r.u.backups.noteSent(r.u, name)
+	r.u.backups.noteSent(name)
 	data, err := io.ReadAll(content) // the request may outlive the file
 	if err != nil {
 		return err

@@ -23,9 +23,8 @@ type runner struct {
 	following, uploading, tidying, backingUp task
 	current                                  *task // the one that is running
 
-	isCopy    bool   // of a member, so that the checks don't apply to it
-	storing   string // the backup that it has sent last
-	undecided bool   // the status on which BackUp is acting says that the voters' states differ
+	isCopy    bool // of a member, so that the checks don't apply to it
+	undecided bool // the status on which BackUp is acting says that the voters' states differ
 }
 
 // A task is a coroutine that stands for one of a node's goroutines. It runs until it waits for the destination.
