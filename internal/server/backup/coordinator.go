@@ -67,12 +67,17 @@ type Host interface {
 	// RememberBackup stores a location, which RememberedBackup returns even after a restart.
 	RememberBackup(location string)
 	RememberedBackup() (string, error)
+	// RememberCopies and RememberedCopies do the same for a line that describes the daily, weekly and monthly copies.
+	RememberCopies(line string)
+	RememberedCopies() (string, error)
 	// ReportBackup sets the member's status.
 	ReportBackup(wire.BackupStatus)
 	// BackupFailed, BackupGap and BackupCorrupt raise the alarms of those names. BackupFailed(nil) clears its alarm.
 	BackupFailed(err error)
 	BackupGap(text string)
 	BackupCorrupt(err error)
+	// BackupLost raises the alarm of that name, or clears it if text is "".
+	BackupLost(text string)
 }
 
 // A Coordinator keeps a cluster restorable from a destination: it takes the backups, uploads the committed log

@@ -23,6 +23,7 @@ import (
 // keepPeriods makes and deletes the copies. It returns the backups that must stay, because their periods lack a copy.
 func (s *schedule) keepPeriods(ctx context.Context, v survey, verified Name) (needed []Name, failure error) {
 	s.uncopyable = slices.DeleteFunc(s.uncopyable, func(n Name) bool { return fileOf(v.files, n).Name == "" })
+	listed := len(v.files)
 	for _, p := range periods {
 		plan, err := s.copyMissing(ctx, &v, p, verified.Index)
 		switch {
@@ -39,6 +40,10 @@ func (s *schedule) keepPeriods(ctx context.Context, v survey, verified Name) (ne
 			needed = append(needed, plan.candidates...)
 		}
 		failure = cmp.Or(failure, fmt.Errorf("keep a %s backup: %w", p, err))
+	}
+	if len(v.files) > listed { // the inventory must have the new copies, and an idle cluster may not list again soon
+		_, err := s.listBackups(ctx)
+		failure = cmp.Or(failure, err)
 	}
 	return needed, failure
 }

@@ -12,6 +12,8 @@ const (
 	backupFile = "newest-backup"
 	// volumeFile stores the file system on which the node last saw a directory with its backups.
 	volumeFile = "backup-volume"
+	// copiesFile stores the daily, weekly and monthly backups that the node has seen in its destination.
+	copiesFile = "kept-backups"
 )
 
 // RememberedBackup returns the location that was last passed to RememberBackup, even before a
@@ -30,6 +32,14 @@ func (n *Node) RememberedVolume() (volume string, err error) { return n.readLine
 // RememberVolume is like RememberBackup, for a description of the backup directory's file system.
 func (n *Node) RememberVolume(volume string) {
 	n.writeLineNote(volumeFile, volume, "could not record the volume of the backups, so a restart without it may go unnoticed")
+}
+
+// RememberedCopies is like RememberedBackup, for RememberCopies.
+func (n *Node) RememberedCopies() (line string, err error) { return n.readLineNote(copiesFile) }
+
+// RememberCopies is like RememberBackup, for a description of the daily, weekly and monthly backups.
+func (n *Node) RememberCopies(line string) {
+	n.writeLineNote(copiesFile, line, "could not record the daily, weekly and monthly backups, so their loss during a restart may go unnoticed")
 }
 
 func (n *Node) readLineNote(name string) (line string, err error) {

@@ -19,13 +19,14 @@ import (
 // backupPlan is the part of a profile that concerns the backup destination. The members keep no history, so
 // a backlog must come from their logs, and outages often leave gaps.
 type backupPlan struct {
-	Delay        time.Duration // 0 if the world has no destination
-	BackupEvery  time.Duration
-	BackupKeep   int
-	Retention    persist.History
-	BufferBytes  int64
-	WorkBytes    int64
-	TwoUploaders bool // the first member uploads and tidies beside every leader
+	Delay         time.Duration // 0 if the world has no destination
+	BackupEvery   time.Duration
+	BackupKeep    int
+	BackupPeriods int // the number of days, of weeks and of months to keep; a drawn world is too short for any
+	Retention     persist.History
+	BufferBytes   int64
+	WorkBytes     int64
+	TwoUploaders  bool // the first member uploads and tidies beside every leader
 
 	RequestMax    time.Duration // longest latency in each direction
 	RequestFaults float64       // probability that a request fails, and also that its reply is lost

@@ -47,19 +47,25 @@ func (b *backups) startCopy() {
 	}
 	c.meta = raft.SnapshotMeta{Term: w.history.entries[v.Index()].term + 1, Config: w.history.configOf(v.Index())}
 	c.recent.Note(raft.Entry{}, v.Index(), c.machine.Digest())
-	c.runner = runner{name: "a copy of " + m.name, backups: b, isCopy: true, after: func(d time.Duration, f func()) {
-		w.After(d, func() {
+	name := "a copy of " + m.name
+	w.log("%s starts at index %d", name, v.Index())
+	w.stats.NodeCopies++
+	b.isSpoiled = true
+	c.start(b, name, c)
+	w.After(b.between(time.Second, 8*time.Second), c.end)
+}
+
+// start runs the node's coordinator with the given host, which is c or wraps it.
+func (c *nodeCopy) start(b *backups, name string, host backup.Host) {
+	c.runner = runner{name: name, backups: b, isCopy: true, after: func(d time.Duration, f func()) {
+		b.w.After(d, func() {
 			if !c.ended {
 				f()
 			}
 		})
 	}}
-	w.log("%s starts at index %d", c.name, v.Index())
-	w.stats.NodeCopies++
-	b.isSpoiled = true
-	c.begin(c)
+	c.begin(host)
 	c.tick()
-	w.After(b.between(time.Second, 8*time.Second), c.end)
 }
 
 func (c *nodeCopy) tick() {
@@ -95,6 +101,9 @@ func (c *nodeCopy) OpenHistory() (*persist.Past, error)                 { return
 func (c *nodeCopy) DigestAt(context.Context, uint64) (*[16]byte, error) { return nil, nil }
 func (c *nodeCopy) RememberBackup(string)                               {}
 func (c *nodeCopy) RememberedBackup() (string, error)                   { return "", nil }
+func (c *nodeCopy) RememberCopies(string)                               {}
+func (c *nodeCopy) RememberedCopies() (string, error)                   { return "", nil }
+func (c *nodeCopy) BackupLost(string)                                   {}
 func (c *nodeCopy) ReportBackup(s wire.BackupStatus)                    { c.status = s }
 func (c *nodeCopy) BackupFailed(error)                                  {}
 func (c *nodeCopy) BackupGap(string)                                    {}

@@ -37,8 +37,9 @@ type task struct {
 func (r *runner) begin(host backup.Host) {
 	b, p := r.backups, r.backups.w.profile
 	r.ctx, r.cancel = context.WithCancel(context.Background())
+	keep := backup.Keep{Newest: p.BackupKeep, Daily: p.BackupPeriods, Weekly: p.BackupPeriods, Monthly: p.BackupPeriods}
 	r.coordinator = backup.NewCoordinator(backup.Config{
-		Store: remote{b.store, r}, Every: p.BackupEvery, Keep: backup.Keep{Newest: p.BackupKeep}, Delay: p.Delay, History: p.Retention,
+		Store: remote{b.store, r}, Every: p.BackupEvery, Keep: keep, Delay: p.Delay, History: p.Retention,
 		Log: slog.New(slog.DiscardHandler), Uploader: r.name, WorkBytes: p.WorkBytes,
 	}, host)
 	b.runners = append(b.runners, r)
