@@ -48,7 +48,8 @@ func (s *schedule) readAgain(ctx context.Context, v *survey) error {
 		return nil
 	}
 	if err := readBack(ctx, s.Store, b.name.String(), b.meta); err != nil {
-		if err = s.judgeUnread(ctx, err); s.unread != nil {
+		err = s.judgeUnread(ctx, err)
+		if s.unread != nil {
 			return err
 		}
 		s.Log.Warn("giving up a backup that could not be read back", "err", err)
