@@ -67,12 +67,17 @@ type Host interface {
 	// RememberBackup stores a location, which RememberedBackup returns even after a restart.
 	RememberBackup(location string)
 	RememberedBackup() (string, error)
+	// RememberCopies and RememberedCopies do the same for a line that describes the daily, weekly and monthly copies.
+	RememberCopies(line string)
+	RememberedCopies() (string, error)
 	// ReportBackup sets the member's status.
 	ReportBackup(wire.BackupStatus)
 	// BackupFailed, BackupGap and BackupCorrupt raise the alarms of those names. BackupFailed(nil) clears its alarm.
 	BackupFailed(err error)
 	BackupGap(text string)
 	BackupCorrupt(err error)
+	// BackupLost raises the alarm of that name, or clears it if text is "".
+	BackupLost(text string)
 }
 
 // A Coordinator keeps a cluster restorable from a destination: it takes the backups, uploads the committed log
@@ -83,18 +88,24 @@ type Host interface {
 // all have the same committed entries, and at worst a race causes an extra backup. Nothing in the node waits for a
 // Coordinator or keeps anything for it: it reads the latest entries from a bounded buffer, and older ones from the history.
 //
-// A Coordinator has no goroutine or clock of its own, so that the simulator can run it. Its host calls Watch
-// periodically, and the four tasks Follow, Upload, Tidy and BackUp when Watch asks for them. All five may run
-// concurrently, but each only once at a time. The tasks share one view of the destination, the position. Only
-// resume decides which timeline that is on; the others drop the position when they have a doubt.
+// A Coordinator has no goroutine of its own, so that the simulator can run it. Its host calls Watch periodically, and
+// the four tasks Follow, Upload, Tidy and BackUp when Watch asks for them. All five may run concurrently, but each
+// only once at a time. The tasks share one view of the destination, the position. Only resume decides which timeline
+// that is on; the others drop the position when they have a doubt. The node's state is its role and its phase.
+//
+// Schedules, pauses and alarms follow the host's clock. The timeouts of requests don't: they are deadlines of contexts,
+// which run on the system's clock. They never expire in the simulator, whose destination ends a hung request itself.
 type Coordinator struct {
 	Config
 	Host Host
 
 	schedule *schedule // belongs to BackUp
 
-	mu sync.Mutex // guards the rest
+	mu     sync.Mutex // guards the rest
+	epochs epochs
 	roles
+	progress
+	shortage shortage
 	view
 	uploads
 	tidying
@@ -158,27 +169,4 @@ func (c *Coordinator) locked(f func()) {
 func (c *Coordinator) applied() uint64 {
 	_, index := c.Host.Recent().Range()
 	return index
-}
-
-// A pause spaces out an expensive remedy while it is needed again and again.
-type pause struct {
-	began  time.Time
-	length time.Duration
-}
-
-const (
-	pauseMin = time.Second
-	// calmAfter is how long a remedy must have lasted for the next pause to be the shortest again.
-	calmAfter = 5 * time.Minute
-)
-
-func (p *pause) isOver(now time.Time) bool { return now.Sub(p.began) >= p.length }
-
-// begin starts a pause that is twice as long as the last one, up to a limit.
-func (p *pause) begin(now time.Time, limit time.Duration) {
-	if now.Sub(p.began) > p.length+calmAfter {
-		p.length = 0
-	}
-	p.began = now
-	p.length = min(max(2*p.length, pauseMin), limit)
 }

@@ -38,17 +38,21 @@ func (c *Coordinator) leave(at *position, why string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.left = verdict{at.timeline.Timeline, why}
-	if c.at == at {
+	if c.holds(at) {
 		c.forgetPosition()
 		c.safe = 0
 	}
 }
 
-// resume finds where the cluster's log ends in the destination, and sets c.at. If the destination is ahead of this
-// node, it only sets c.awaited.
+// resume finds where the cluster's log ends in the destination, and begins shipping there. If the destination is
+// ahead of this node, the node awaits it instead.
 func (c *Coordinator) resume(ctx context.Context) error {
 	var role role
-	c.locked(func() { role = c.role })
+	var began epoch
+	c.locked(func() {
+		role = c.role
+		began = c.epochs.current
+	})
 	files, err := c.list(ctx, listSlowAfter)
 	if err != nil {
 		return err
@@ -58,7 +62,7 @@ func (c *Coordinator) resume(ctx context.Context) error {
 	case err != nil:
 		return err
 	case why != "" && role != uploading:
-		c.await(role, math.MaxUint64, 0)
+		c.await(began, math.MaxUint64, 0)
 		return nil
 	case why != "":
 		c.locked(func() { c.safe = 0 })
@@ -67,7 +71,7 @@ func (c *Coordinator) resume(ctx context.Context) error {
 		}
 	}
 	if highest := max(at.end, at.newest()); highest > c.applied() {
-		c.await(role, highest, at.restorable())
+		c.await(began, highest, at.restorable())
 		return nil
 	}
 	if at.begin == 0 {
@@ -79,8 +83,10 @@ func (c *Coordinator) resume(ctx context.Context) error {
 		}
 	}
 	c.locked(func() {
-		if c.role == role {
-			c.at = at
+		if !c.epochs.changedSince(began, ofRole) {
+			c.epochs.advance(ofPosition)
+			at.foundIn = c.epochs.current
+			c.becomeShipping(at)
 			c.requestTidy()
 			c.requestPoll()
 		}
@@ -89,11 +95,11 @@ func (c *Coordinator) resume(ctx context.Context) error {
 }
 
 // await postpones resume until the host has applied an index, unless its role has changed.
-func (c *Coordinator) await(role role, index, safe uint64) {
+func (c *Coordinator) await(began epoch, index, safe uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.role == role {
-		c.awaited = index
+	if !c.epochs.changedSince(began, ofRole) {
+		c.becomeAwaiting(index)
 		c.safe = safe
 	}
 }

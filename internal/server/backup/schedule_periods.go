@@ -3,12 +3,12 @@ package backup
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
-	"maps"
+	"io/fs"
 	"os"
 	"slices"
-	"time"
 
 	"github.com/zeebo/xxh3"
 
@@ -20,81 +20,61 @@ import (
 // has a number for that kind ever deletes it. The copy is made as soon as the period is over, because the next
 // responsible node may lack the number, and would then let the original expire.
 
-// A periodPlan lists the copies of one kind that are to be made and deleted.
-type periodPlan struct{ missing, expired []Name }
-
-// planPeriods considers the cluster's backups up to an index.
-func (s *schedule) planPeriods(v survey, p Period, index uint64) (plan periodPlan) {
-	count := *s.Keep.count(p)
-	if count == 0 {
-		return plan
-	}
-	last := map[time.Time]Name{} // by the start of the period
-	for _, n := range slices.Backward(ranked(v.files, &v.at, index)) {
-		if !slices.Contains(s.uncopyable, n) {
-			n.Period = p
-			last[p.start(n.Time)] = n
-		}
-	}
-	copies := map[time.Time][]Name{}
-	for _, f := range v.files {
-		if n, ok := parseName(f.Name); ok && n.Cluster == v.at.timeline.Cluster && n.Period == p {
-			copies[p.start(n.Time)] = append(copies[p.start(n.Time)], n)
-		}
-	}
-	starts := slices.AppendSeq(slices.Collect(maps.Keys(last)), maps.Keys(copies))
-	starts = slices.DeleteFunc(starts, v.now.Before) // a wrong clock must not use up the number
-	slices.SortFunc(starts, func(a, b time.Time) int { return b.Compare(a) })
-	for i, start := range slices.Compact(starts) {
-		n, hasBackup := last[start]
-		isCopied := slices.ContainsFunc(copies[start], func(copied Name) bool { return !copied.Time.Before(n.Time) })
-		switch {
-		case i >= count:
-			plan.expired = append(plan.expired, copies[start]...)
-		case hasBackup && !isCopied && start.Before(p.start(v.now)):
-			plan.missing = append(plan.missing, n)
-		}
-	}
-	return plan
-}
-
-// keepPeriods makes and deletes the copies. It returns the backups that must stay, because they are still to be copied.
-func (s *schedule) keepPeriods(ctx context.Context, v survey, verified Name) (uncopied []Name, failure error) {
+// keepPeriods makes and deletes the copies. It returns the backups that must stay, because their periods lack a copy.
+func (s *schedule) keepPeriods(ctx context.Context, v survey, verified Name) (needed []Name, failure error) {
 	s.uncopyable = slices.DeleteFunc(s.uncopyable, func(n Name) bool { return fileOf(v.files, n).Name == "" })
+	listed := len(v.files)
 	for _, p := range periods {
-		for {
-			plan := s.planPeriods(v, p, verified.Index)
-			if len(plan.missing) == 0 {
-				for _, n := range plan.expired {
-					failure = cmp.Or(failure, s.deleteExpired(ctx, n))
-				}
-				break
+		plan, err := s.copyMissing(ctx, &v, p, verified.Index)
+		switch {
+		case err == nil:
+			for _, n := range plan.expired {
+				failure = cmp.Or(failure, s.deleteExpired(ctx, n))
 			}
-			next := plan.missing[0]
-			s.deleteAbandoned(ctx, v)
-			if err := s.copyBackup(ctx, next); err == nil {
-				v.files = append(slices.Clip(v.files), File{Name: next.String()})
-			} else if isLost(err) && s.isUnfit(ctx, next.source()) { // the backup before it takes its place
-				s.uncopyable = append(s.uncopyable, next.source())
-			} else {
-				for _, n := range plan.missing {
-					uncopied = append(uncopied, n.source())
-				}
-				failure = cmp.Or(failure, fmt.Errorf("keep a %s backup: %w", p, err))
-				break
+			continue
+		case persist.IsDiskFull(err): // the earlier backups of those periods must make room for the copies
+			for _, n := range plan.missing {
+				needed = append(needed, n.source())
 			}
+		default:
+			needed = append(needed, plan.candidates...)
 		}
+		failure = cmp.Or(failure, fmt.Errorf("keep a %s backup: %w", p, err))
 	}
-	return uncopied, failure
+	if len(v.files) > listed { // the inventory must have the new copies, and an idle cluster may not list again soon
+		_, err := s.listBackups(ctx)
+		failure = cmp.Or(failure, err)
+	}
+	return needed, failure
 }
 
-// isUnfit reports whether a backup is corrupt or refused, and raises the alarm if so.
+// copyMissing makes the copies of one kind, and adds them to the survey. It returns what remains to be done.
+func (s *schedule) copyMissing(ctx context.Context, v *survey, p Period, index uint64) (periodPlan, error) {
+	for {
+		plan := s.retention(*v).planPeriods(p, index)
+		if len(plan.missing) == 0 {
+			return plan, nil
+		}
+		next := plan.missing[0]
+		s.deleteAbandoned(ctx, *v)
+		switch err := s.copyBackup(ctx, next); {
+		case err == nil:
+			v.files = append(slices.Clip(v.files), File{Name: next.String()})
+		case isRuledOut(err) && s.isUnfit(ctx, next.source()): // the backup before it takes its place
+			s.uncopyable = append(s.uncopyable, next.source())
+		default:
+			return plan, err
+		}
+	}
+}
+
+// isUnfit reports whether a backup is ruled out. It raises the alarm, unless another node may have let the backup expire.
 func (s *schedule) isUnfit(ctx context.Context, n Name) bool {
 	_, err := checkStored(ctx, s.Store, n.String())
-	if isLost(err) {
+	if isRuledOut(err) && !errors.Is(err, fs.ErrNotExist) {
 		s.Host.BackupCorrupt(err)
 	}
-	return isLost(err)
+	return isRuledOut(err)
 }
 
 // copyBackup verifies a backup, and stores it under the name of its copy.

@@ -5,9 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -125,7 +123,7 @@ func TestCopyOfAPeriodAfterFaults(t *testing.T) {
 	s.Keep.Newest = 1
 	r.store.unreadable = s.last.Location
 	r.write()
-	r.advanceAndCheck(24*time.Hour, "backup_", 27*60, 51*60)
+	r.advanceAndCheck(24*time.Hour, "backup_", 26*60, 27*60, 51*60)
 	r.store.unreadable = ""
 	r.advanceAndCheck(time.Hour, "", 51*60)
 	r.expectCopies("daily 11-23T13", "daily 11-24T15")
@@ -178,7 +176,7 @@ func TestBackupsOfOneIntervalCountAsOne(t *testing.T) {
 	extra.Time = extra.Time.Add(time.Minute)
 	files := filesOf(old.String(), first.String(), extra.String(), verified.String())
 	for keep, want := range map[int][]Name{1: {old, first, extra}, 2: {old}, 3: nil} {
-		if got := expired(files, firstTimeline, verified, keep, time.Hour, neverCorrupt); !slices.Equal(got, want) {
+		if got := hourly(files, keep).expired(verified, neverCorrupt); !slices.Equal(got, want) {
 			t.Errorf("keep %d: %v, want %v", keep, got, want)
 		}
 	}
@@ -191,25 +189,6 @@ func TestParseKeep(t *testing.T) {
 	} {
 		if got, err := ParseKeep(text); (err != nil) != (want == Keep{}) || (err == nil && got != want) {
 			t.Errorf("%q: got %v and %v, want %v", text, got, err, want)
-		}
-	}
-}
-
-// A directory on a volume that is not mounted must not pass for an unused one.
-func TestUnmountedDirectoryIsNotUnused(t *testing.T) {
-	dir := resolve(t.TempDir())
-	write := func(name string, lines ...string) string {
-		path := filepath.Join(dir, name)
-		if err := os.WriteFile(path, []byte(strings.Join(lines, "\n")), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		return path
-	}
-	fstab := write("fstab", "/dev/a / ext4", "nas:/a "+dir+`/old\040nas nfs`, "nas:/b "+dir+"/nas nfs", "#nas:/c "+dir+"/local nfs", "/dev/b none swap")
-	mounts := write("mounts", "/dev/a / ext4", "nas:/b "+dir+"/nas nfs")
-	for path, mounted := range map[string]bool{"old nas/shop": false, "old nas": false, "old nas2": true, "nas/shop": true, "local/shop": true} {
-		if err := checkMounted(filepath.Join(dir, path), fstab, mounts); (err == nil) != mounted {
-			t.Errorf("%s: %v", path, err)
 		}
 	}
 }
