@@ -23,6 +23,9 @@ var QuotingNames = []string{QuotingCSV, QuotingNone, QuotingBackslash, QuotingCS
 const quotingAdvice = `pass --quoting csv-backslash if quotes in a quoted cell are written as \", as by MySQL; ` +
 	`if the file quotes no cells, pass --quoting none, or --quoting backslash for PostgreSQL's or MySQL's text`
 
+// quoteRule explains a malformed row.
+const quoteRule = `a cell that contains " must be quoted, with each " doubled; ` + quotingAdvice
+
 // A cellReader splits a file into rows of cells. It leaves backslash escapes in the cells.
 //
 // Some programs quote values that are separated by tabs or bars, and others don't. Without
@@ -34,7 +37,7 @@ type cellReader struct {
 	quoting string // empty until a line has decided it
 	lines   int    // the number of lines that were read without quoted
 	quoted  *quotedReader
-	// lenient accepts stray quotes in a file with quoted cells.
+	// lenient accepts a quote inside a cell that doesn't begin with one.
 	lenient bool
 	// verbatim is set if the user has named the quoting, and so vouches for the file's bytes.
 	verbatim bool
@@ -49,8 +52,11 @@ func newCellReader(file io.Reader, l *layout, quoting string) *cellReader {
 }
 
 // skipTitles skips the lines above the header, whose quotes say nothing about the rows.
-func (r *cellReader) skipTitles() error {
-	for ; r.lines+1 < r.layout.headerLine; r.lines++ {
+func (r *cellReader) skipTitles() error { return r.skipTo(r.layout.headerLine) }
+
+// skipTo skips the lines above the given one, without parsing them. It must precede the first read.
+func (r *cellReader) skipTo(line int) error {
+	for ; r.lines+1 < line; r.lines++ {
 		if _, err := r.in.ReadString('\n'); err != nil {
 			return err
 		}
@@ -123,7 +129,7 @@ func (r *cellReader) split(text string) (cells []string) {
 // quotingOf returns the quoting of a file, given its first line with a quote.
 func quotingOf(line string, l *layout) string {
 	for _, rest := range []string{"", `"`} { // a quoted cell may continue in the next line
-		if _, err := l.csvReader(strings.NewReader(line + rest)).Read(); err == nil {
+		if _, _, err := newQuotedReader(strings.NewReader(line+rest), l, 0).read(); err == nil {
 			return QuotingCSV
 		}
 	}
@@ -137,7 +143,7 @@ func (r *cellReader) startQuoted(line string) {
 		rest = &escapesAsCSV{in: bufio.NewReader(rest)}
 	}
 	r.quoted = newQuotedReader(rest, r.layout, r.lines)
-	r.quoted.csv.LazyQuotes = r.lenient
+	r.quoted.lenient = r.lenient
 	r.quoted.keepsCR = r.verbatim
 }
 

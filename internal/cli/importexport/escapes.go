@@ -38,7 +38,7 @@ func unescape(cell string) string {
 	return string(text)
 }
 
-// escapesAsCSV rewrites a file with QuotingCSVBackslash so that csv.Reader finds its cells. Line
+// escapesAsCSV rewrites a file with QuotingCSVBackslash so that a quotedReader finds its cells. Line
 // numbers stay the same, and the cells still need unescape.
 type escapesAsCSV struct {
 	in   *bufio.Reader
@@ -46,7 +46,7 @@ type escapesAsCSV struct {
 	err  error  // follows rest
 }
 
-// csvEscapes doubles an escaped quote, and hides an escaped CR, which csv.Reader would drop before
+// csvEscapes doubles an escaped quote, and hides an escaped CR, which a quotedReader would drop before
 // an LF. It matches an escaped backslash so that the character after that is left alone.
 var csvEscapes = strings.NewReplacer(`\\`, `\\`, `\"`, `""`, "\\\r", `\r`)
 

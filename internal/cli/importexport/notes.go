@@ -58,7 +58,7 @@ func (f *csvFile) trackNotes(cells []string) {
 	switch {
 	case n.isOpen() && (isSparse || len(cells) < named): // a note may have a delimiter or a quote
 	case isSparse && looksNew && n.lastRow > 0:
-		n.first = record{f.line, []string{strings.Join(cells, "")}}
+		n.first = record{line: f.line, cells: []string{strings.Join(cells, "")}}
 	default:
 		n.close()
 		n.hadSparse = n.hadSparse || isSparse
