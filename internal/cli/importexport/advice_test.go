@@ -141,7 +141,7 @@ func TestSampleThatEndsInsideARow(t *testing.T) {
 func TestRenames(t *testing.T) {
 	checkRows(t, []rowsCase{
 		{"a,b\nx,y\na,b\n", Options{Renames: map[int]string{1: "id"}, Key: "id"}, `["x",{"id":"x","b":"y"}]`},
-		{"a,b\nx,y\n", Options{Renames: map[int]string{3: "c"}}, "! --rename: the header in line 1 has no heading in column 3"},
+		{"a,b\nx,y\n", Options{Renames: map[int]string{3: "c"}}, "! --rename: neither the header in line 1 nor the rows below it have a column 3"},
 		{`{"a":1}`, Options{Renames: map[int]string{1: "b"}}, "! --delimiter, --quoting, --null, --header-line, --last-line"},
 		// Naming the columns of a file without a header would lose its first row.
 		{"ann,100\nbob,200\n", Options{Renames: map[int]string{1: "id", 2: "n"}, Key: "id"}, `! nothing was imported, because "100" in line 1 looks like data`},

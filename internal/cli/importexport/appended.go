@@ -27,7 +27,7 @@ func (f *csvFile) skips(cells []string) bool {
 // repeatsHeader reports whether cells repeat the header, as in concatenated files. A single cell
 // does not count, because it may be a value that equals the name of its column.
 func (f *csvFile) repeatsHeader(cells []string) bool {
-	return len(cells) > 1 && slices.EqualFunc(withoutEmptyEnd(cells), withoutEmptyEnd(f.header), func(cell, name string) bool { return columnName(cell) == name })
+	return len(cells) > 1 && slices.EqualFunc(withoutEmptyEnd(cells), withoutEmptyEnd(f.written), func(cell, name string) bool { return columnName(cell) == name })
 }
 
 // trackHeaders updates f.reordered. It also sees the records that a resumed import skips, because
@@ -56,7 +56,7 @@ func (f *csvFile) reorderedError() error {
 
 // reordersHeader reports whether cells have the header's names in another order.
 func (f *csvFile) reordersHeader(cells []string) bool {
-	if len(cells) < 2 {
+	if len(cells) < 2 || f.headerless {
 		return false
 	}
 	var names []string
@@ -67,7 +67,7 @@ func (f *csvFile) reordersHeader(cells []string) bool {
 		}
 		names = append(names, name)
 	}
-	header := withoutEmptyEnd(f.header)
+	header := withoutEmptyEnd(f.written)
 	if slices.Equal(names, header) {
 		return false
 	}
@@ -78,10 +78,10 @@ func (f *csvFile) reordersHeader(cells []string) bool {
 // nameInHeader returns the header's spelling of the name in a cell, which may differ in case.
 func (f *csvFile) nameInHeader(cell string) (name string, ok bool) {
 	name = columnName(cell)
-	if slices.Contains(f.header, name) {
+	if slices.Contains(f.written, name) {
 		return name, true
 	}
-	for _, other := range f.header {
+	for _, other := range f.written {
 		if strings.EqualFold(other, name) {
 			return other, true
 		}
@@ -97,7 +97,7 @@ var languageCode = lazyregexp.New(`^[A-Za-z]{2}([-_][A-Z][A-Za-z]{1,3})?$`)
 // its cells too. And nothing may speak against it: a name in its own column, or in a column of numbers or dates.
 func (f *csvFile) mayBeData(cells []string) bool {
 	allCodes, namesAreValues := true, false
-	for i, name := range withoutEmptyEnd(f.header) {
+	for i, name := range withoutEmptyEnd(f.written) {
 		values := f.sampleValues(i)
 		numbersOrDates := len(values) > 0 && !slices.ContainsFunc(values, isWord)
 		if numbersOrDates || strings.EqualFold(columnName(cells[i]), name) {

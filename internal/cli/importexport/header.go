@@ -24,12 +24,13 @@ func checkHeader(sample []byte, o *Options, a *advice) (*Options, error) {
 	}
 	misfit := l.misfit(sample, o)
 	// Decimal commas can split the rows of a file with semicolons evenly, which turns its header into a title.
-	mayBeARow := len(l.titles) > 0 && slices.ContainsFunc(l.header, isValue)
+	mayBeARow := len(l.titles) > 0 && slices.ContainsFunc(l.written, isValue)
 	if misfit == nil && !mayBeARow {
 		return o, nil
 	}
-	if other, ok := l.otherHeader(sample, o); ok {
-		a.explain("the rows don't fit line %d as a header; check that it is line %d, %.20q, and that the lines above it are not data",
+	if other, ok := l.otherHeader(sample, o); ok && !l.mayOwnRows(other) {
+		a.explain("the rows don't fit line %d as a header; check that it is line %d, %.20q, and that the lines above it are not data; "+
+			"if line %[1]d only lacks a heading, name that column with --rename instead",
 			l.headerLine, other.headerLine, other.header[:min(len(other.header), examplesMax)])
 		a.addFlag("--header-line", strconv.Itoa(other.headerLine))
 		trial.HeaderLine = other.headerLine
@@ -91,7 +92,7 @@ func (f *csvFile) checkNextShape() error {
 
 // otherHeader returns a layout whose header is in another line than l's, and which the rest of the sample fits.
 func (l layout) otherHeader(sample []byte, o *Options) (other layout, ok bool) {
-	if o.HeaderLine != 0 {
+	if o.HeaderLine != 0 || l.headerless {
 		return other, false
 	}
 	candidates := delimiters // the lines above the header may have suggested the wrong one
@@ -111,6 +112,15 @@ func (l layout) otherHeader(sample []byte, o *Options) (other layout, ok bool) {
 		}
 	}
 	return other, false
+}
+
+// mayOwnRows reports whether other's header may as well be the first row below l's, which then lacks some headings.
+// Advice for the other header would lose that row. It is no row if a word in it stands above values.
+func (l layout) mayOwnRows(other layout) bool {
+	if other.delimiter != l.delimiter || other.headerLine != l.headerLine+1 || filled(l.header) < 2 {
+		return false
+	}
+	return !slices.ContainsFunc(other.below, func(r record) bool { return slices.ContainsFunc(r.cells, isValue) })
 }
 
 // widestLine returns the line of the first record with the most cells, or 0 if that can't be a header. Comments don't count.
@@ -145,8 +155,8 @@ func isValue(cell string) bool { return looksLikeData(columnName(cell), nil) }
 // rename applies Options.Renames to the header, and advises a name for each heading that repeats another.
 func (l *layout) rename(o *Options, a *advice) error {
 	for _, position := range slices.Sorted(maps.Keys(o.Renames)) {
-		if position > len(l.header) || l.header[position-1] == "" {
-			return fmt.Errorf("--rename: the header in line %d has no heading in column %d", l.headerLine, position)
+		if position > len(l.header) {
+			return fmt.Errorf("--rename: neither the header in line %d nor the rows below it have a column %d", l.headerLine, position)
 		}
 		l.header[position-1] = o.Renames[position]
 	}

@@ -14,12 +14,12 @@ func TestFirstRowThatLooksLikeData(t *testing.T) {
 	} {
 		file := "ann," + column[0] + "\nbob," + column[1] + "\n"
 		refusal := `! nothing was imported, because "` + column[0] + `" in line 1 looks like data, not like the name of a column; ` +
-			"add a header row, or pass --header-line 1 "
+			columnsAdvice + ", or pass --header-line 1 "
 		if got := readExactly(strings.NewReader(file), Options{}); !strings.HasPrefix(got, refusal) {
 			t.Errorf("%q: got %s, want %s", file, got, refusal)
 		}
-		if got := readRows(strings.NewReader("name,value\n"+file), Options{KeepsSparse: true}); strings.Count(got, `"name":`) != 2 {
-			t.Errorf("%q with a header: got %s, want both rows", file, got)
+		if got := readRows(strings.NewReader(file), Options{Columns: []string{"name", "value"}, KeepsSparse: true}); strings.Count(got, `"name":`) != 2 {
+			t.Errorf("%q with --columns: got %s, want both rows", file, got)
 		}
 		if got := readRows(strings.NewReader(file), Options{HeaderLine: 1}); !strings.Contains(got, `"ann":"bob"`) {
 			t.Errorf("%q with --header-line: got %s, want the second row", file, got)
@@ -37,4 +37,36 @@ func TestHeadersThatNeedNoFlag(t *testing.T) {
 		{"id,100\na,x\n", Options{Key: "id"}, `["a",{"id":"a","100":"x"}]`},
 		{"id,100\na,x\n", Options{Omit: []string{"id"}}, `[{"100":"x"}]`},
 	})
+}
+
+func TestColumnsNameAFileWithoutAHeader(t *testing.T) {
+	named := Options{Columns: []string{"id", "name"}}
+	resumed := named
+	resumed.From = 2
+	keyed := named
+	keyed.Key = "code"
+	const second = `[{"id":"2","name":"Bob"}]`
+	const rows = `[{"id":"1","name":"Ann"}] ` + second
+	checkRows(t, []rowsCase{
+		{"1|Ann\n2|Bob\n", Options{}, "! line 1 starts with a number, so it looks like data; " + columnsAdvice},
+		{"1|Ann\n2|Bob\n", named, rows},
+		{"1|Ann|\n2|Bob|\n", named, rows},
+		{"\ufeff1\tAnn\r\n\r\n2\tBob", named, rows},
+		{"sep=;\n1;Ann\n2;Bob\n", named, rows},
+		{"1,Ann\n2,Bob\n", resumed, second},
+		// No line is taken for a title or a header, unless it has exactly the names.
+		{"1,\n2,Bob\n", named, `[{"id":"1","name":""}] ` + second},
+		{"name,id\n2,Bob\n", named, `[{"id":"name","name":"id"}] ` + second},
+		{"id,name\n2,Bob\n", named, second},
+
+		{"1;Ann, Lee\n2;Bob, Roy\n", named, "! the delimiter may be ',' or ';'"},
+		{"1;Ann;Oslo\n2;Bob;Lima\n", named, `! line 1: cell 3, "Oslo", has no name in --columns; name all columns`},
+		{"1\n2,Bob\n", named, "! line 1: too few cells: found 1, expected 2 as in --columns"},
+		{"\"1\" a,Ann\n", named, `! line 1: extraneous or missing "`},
+		{"1,Ann\n", keyed, `! no column "code" for --key; --columns has ["id" "name"]`},
+		{`{"id":1}`, named, "! --delimiter, "},
+	})
+	if got := followAdvice(t, "7,Ann\n\nSource\n", named, "--last-line 1 --type 'id=number'"); got != `[{"id":7,"name":"Ann"}]` {
+		t.Errorf("got %s, want the first row with a number", got)
+	}
 }
