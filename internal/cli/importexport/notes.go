@@ -1,7 +1,8 @@
 package importexport
 
 // This file finds the notes below the rows of a CSV file, such as a source or footnotes. They are the final rows that
-// have only their first cell, unless earlier rows look alike. The import neither stores nor drops them without a flag.
+// have only their first cell. The import neither stores nor drops them without a flag, and advises one only for lines
+// that are set apart from the rows: by too few cells, or by a blank or dashed line.
 
 import (
 	"bytes"
@@ -27,11 +28,13 @@ type noteFinder struct {
 	hadSparse bool // one of those rows had only its first cell
 	hadGap    bool // one followed a blank line
 
-	// The records since then, which are notes if the input ends here:
+	// The records since then, which may be notes if the input ends here:
 	count, bytes int
 	first        record
 	lastLine     int
+	hasSparse    bool // one of them has only its first cell
 	isShort      bool // one of them has too few cells for a row
+	apartAfter   int  // the last line before the first of them that is set apart, or 0 if none is
 }
 
 func (n *noteFinder) isOpen() bool { return n.count > 0 }
@@ -39,7 +42,7 @@ func (n *noteFinder) isOpen() bool { return n.count > 0 }
 // close takes the records so far for rows.
 func (n *noteFinder) close() {
 	if n.isOpen() {
-		*n = noteFinder{lastRow: n.lastLine, hadSparse: true, hadGap: n.hadGap || n.first.line > n.lastRow+1}
+		*n = noteFinder{lastRow: n.lastLine, hadSparse: n.hadSparse || n.hasSparse, hadGap: n.hadGap || n.first.line > n.lastRow+1}
 	}
 }
 
@@ -52,22 +55,30 @@ func (f *csvFile) trackNotes(cells []string) {
 	if isSettled || named < 2 || f.line <= f.headerLine || isBlankRow {
 		return
 	}
+	previous := max(n.lastRow, n.lastLine)
+	followsGap := previous > 0 && f.line > previous+1
 	isSparse := f.isSparse(cells)
-	followsGap := n.lastRow > 0 && f.line > n.lastRow+1
-	looksNew := !n.hadSparse || (followsGap && !n.hadGap)
+	isShort := len(cells) < named
+	isDashed := isDashed(cells)
+	isApart := isShort || isDashed || (followsGap && !n.hadGap)
+	looksNew := !n.hadSparse && !f.options.NullIsEmpty // a database's rows may well end with nil
 	switch {
-	case n.isOpen() && (isSparse || len(cells) < named): // a note may have a delimiter or a quote
-	case isSparse && looksNew && n.lastRow > 0:
+	case n.isOpen() && (isSparse || isShort || isDashed): // a note may have a delimiter or a quote
+	case n.lastRow > 0 && (isDashed || (isSparse && (isApart || looksNew))):
 		n.first = record{line: f.line, cells: []string{strings.Join(cells, "")}}
 	default:
 		n.close()
 		n.hadSparse = n.hadSparse || isSparse
-		n.hadGap = n.hadGap || (n.lastRow > 0 && f.line > n.lastRow+1)
+		n.hadGap = n.hadGap || followsGap
 		n.lastRow = f.line + lineBreaks(cells)
 		return
 	}
+	if isApart && n.apartAfter == 0 {
+		n.apartAfter = previous
+	}
 	n.lastLine = f.line + lineBreaks(cells)
-	n.isShort = n.isShort || len(cells) < named
+	n.hasSparse = n.hasSparse || isSparse
+	n.isShort = n.isShort || isShort
 	n.count++
 	for _, cell := range cells {
 		n.bytes += len(cell)
@@ -76,6 +87,21 @@ func (f *csvFile) trackNotes(cells []string) {
 		n.close()
 	}
 }
+
+// isDashed reports whether a record is a line that is drawn with dashes or the like. One or two may be a missing value.
+func isDashed(cells []string) bool {
+	found := false
+	for _, cell := range cells {
+		cell = strings.TrimSpace(cell)
+		if cell != "" && (len(cell) < len("---") || strings.ContainsFunc(cell, isNoDash)) {
+			return false
+		}
+		found = found || cell != ""
+	}
+	return found
+}
+
+func isNoDash(r rune) bool { return r != '-' && r != '=' && r != '_' }
 
 // isSparse reports whether a record that is not blank has only its first cell, and that is no row number. If a sheet has
 // empty columns before its table, the table's first cell counts too.
@@ -91,14 +117,17 @@ func isBlank(cells []string) bool {
 	return !slices.ContainsFunc(cells, func(cell string) bool { return strings.TrimSpace(cell) != "" })
 }
 
-// describe names the notes, and what to do if they are rows.
-func (n *noteFinder) describe() string {
+// describe names the notes, and what to do if they are rows. end is the last line to import if they are notes.
+func (n *noteFinder) describe(end int) string {
 	remedy := "pass --keep-sparse"
-	if n.isShort {
+	switch {
+	case n.apartAfter > n.lastRow:
+		remedy = fmt.Sprintf("which they may be up to line %d, pass --last-line %[1]d", n.apartAfter)
+	case n.isShort:
 		remedy = "they have too few cells, so check that the file is complete"
 	}
 	return fmt.Sprintf("the lines from %d on look like notes, such as %.40q; if they are rows, %s; otherwise --last-line %d leaves them out",
-		n.first.line, n.first.cells[0], remedy, n.lastRow)
+		n.first.line, n.first.cells[0], remedy, end)
 }
 
 // next returns the next row. It holds back those that may be notes, until it knows.
@@ -109,7 +138,7 @@ func (f *csvFile) next() (Row, error) {
 		case len(f.held) == 0 && (!f.notes.isOpen() || errors.Is(err, io.EOF)):
 			return row, err
 		case errors.Is(err, io.EOF) && f.notes.isOpen():
-			return Row{}, &RowError{max(f.notes.first.line, f.from), errors.New(f.notes.describe())}
+			return Row{}, &RowError{max(f.notes.first.line, f.from), errors.New(f.notes.describe(f.notes.lastRow))}
 		case len(f.held) == noteLinesMax: // an error may repeat without end
 			f.notes.close()
 		}
@@ -137,7 +166,7 @@ func (l layout) findNotes(file io.Reader, o *Options) noteFinder {
 	}
 }
 
-// adviseNotes advises --last-line if the input is known to end with notes, and then returns options that have it.
+// adviseNotes refuses an input that is known to end with notes, and then returns options that leave them out.
 func (l layout) adviseNotes(p *preview, s survey, o *Options, a *advice) *Options {
 	if s.lastLine == nil || l.header == nil || !l.mayEndNotes(s.lastLine) {
 		return o
@@ -147,24 +176,34 @@ func (l layout) adviseNotes(p *preview, s survey, o *Options, a *advice) *Option
 	if !notes.isOpen() {
 		return o
 	}
-	a.explain("%s", notes.describe())
-	a.addFlag("--last-line", strconv.Itoa(notes.lastRow))
 	o = o.trial()
 	o.LastLine = notes.lastRow
+	total, hasTotal := l.findTotal(p, o)
+	if hasTotal {
+		o.LastLine = total.lastRow
+	}
+	a.explain("%s", notes.describe(o.LastLine))
+	if hasTotal {
+		a.explain("%v", total)
+	}
+	if notes.apartAfter == notes.lastRow {
+		a.addFlag("--last-line", strconv.Itoa(o.LastLine))
+	}
 	return o
 }
 
 // mayEndNotes reports whether a line is anything but a whole row with several cells. Only then is it worth parsing the file twice.
 func (l layout) mayEndNotes(line []byte) bool {
 	cells, _, err := newCellReader(bytes.NewReader(line), &l, "").read()
-	return err != nil || len(cells) < len(withoutEmptyEnd(l.header)) || filled(cells) < 2
+	return err != nil || len(cells) < len(withoutEmptyEnd(l.header)) || filled(cells) < 2 || isDashed(cells)
 }
 
 // skipNotes reads the lines after Options.LastLine, of which cells is the first. It warns about a row among them, since
 // the flag may be left over from a shorter file.
 func (f *csvFile) skipNotes(cells []string, line int) {
 	for err := error(nil); !errors.Is(err, io.EOF) && f.limit.N > 0; {
-		if filled(cells) > 1 && len(cells) >= len(withoutEmptyEnd(f.header)) {
+		isWhole := filled(cells) > 1 && len(cells) >= len(withoutEmptyEnd(f.header))
+		if isWhole && !isDashed(cells) && !isTotal(cells[0]) {
 			f.options.warnOnce(diag.RowSkipped, "line %d looks like a row, but --last-line %d leaves it out, like all later lines", line, f.options.LastLine)
 			return
 		}

@@ -23,7 +23,7 @@ func TestNotesBelowTheRows(t *testing.T) {
 	for _, notes := range []string{
 		",,\n,,\nSource: survey,,\nRevised,,\n",
 		"\"---\"\nQuery: all\n\nRates, per year\nSee \"Methods\"\n",
-		"\"Two\nlines, here\",,\n,,\n",
+		"\n\"Two\nlines, here\",,\n,,\n",
 		"Source",
 	} {
 		if got := followAdvice(t, "a,b,c\nw,x,\ny,\"z\nz\",\n"+notes, Options{}, "--last-line 4"); got != rows {
@@ -121,4 +121,40 @@ func TestLateAccent(t *testing.T) {
 		checkRows(t, []rowsCase{{file, asFile(file, Options{}), fmt.Sprintf(`! nothing was imported, because "K\xf6ln" in line %d is not UTF-8`, manyRows+2)}})
 	}
 	checkRows(t, []rowsCase{{"St\xe4dte\n\na,b\nx,y\n", Options{}, `[{"a":"x","b":"y"}]`}})
+}
+
+// Final rows whose other cells are empty may be data, so the error offers both flags and advises neither.
+func TestAdviceDropsNoRowThatMayBeData(t *testing.T) {
+	const start = "a,b\nx,y\ns,\n"
+	const full, sparse = `[{"a":"x","b":"y"}]`, ` [{"a":"s","b":""}]`
+	for _, c := range []struct {
+		file, offer string
+		keeping     Options
+		last        int
+	}{
+		{start, "pass --keep-sparse; otherwise --last-line 2 ", Options{KeepsSparse: true}, 2},
+		{start + "\nSource,\n", "up to line 3, pass --last-line 3; otherwise --last-line 2 ", Options{LastLine: 3}, 2},
+		{start + "Source\n", "up to line 3, pass --last-line 3; otherwise --last-line 2 ", Options{LastLine: 3}, 2},
+		{start + "---,\nSource,\n", "up to line 3, pass --last-line 3; otherwise --last-line 2 ", Options{LastLine: 3}, 2},
+	} {
+		if got := readRows(strings.NewReader(c.file), Options{}); !strings.Contains(got, c.offer) || strings.Contains(got, "then add") {
+			t.Errorf("%q: got %s, want only the offer %q", c.file, got, c.offer)
+		}
+		checkRows(t, []rowsCase{{c.file, c.keeping, full + sparse}, {c.file, Options{LastLine: c.last}, full}})
+	}
+	// A blank line sets nothing apart if it follows every row.
+	followAdvice(t, "a,b\n\nx,y\n\nv,w\n\ns,\n", Options{}, "")
+}
+
+// If an empty cell is nil, rows that end with nil are rows. Lines that are set apart are still notes.
+func TestFinalNullsAreRows(t *testing.T) {
+	const file = "a,b\nx,y\ns,\nt,\n"
+	const rows = `[{"a":"x","b":"y"}] [{"a":"s"}] [{"a":"t"}]`
+	o := Options{NullIsEmpty: true}
+	checkRows(t, []rowsCase{{file, o, rows}})
+	for _, notes := range []string{"\nSource,\n", "(3 rows)\n", "-----,\nSource,\n", "====,===\nSource,\n", "---,---\n"} {
+		if got := followAdvice(t, file+notes, o, "--last-line 4"); got != rows {
+			t.Errorf("%q: got %s, want %s", notes, got, rows)
+		}
+	}
 }
