@@ -3,6 +3,7 @@ package importexport
 import (
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"testing"
 
 	"github.com/syncsh/syncsh/internal/diag"
@@ -21,6 +22,20 @@ func TestAmounts(t *testing.T) {
 		{"\u22121.250,00\u00a0€", ",", "-1250", "-125000"},
 		{"(4,35 €)", ",", "-4.35", "-435"},
 		{"5%", ".", "5", "500"},
+		{"89,162.28 SEK", ".", "89162.28", "8916228"},
+		{"CHF -1'250.05", ".", "-1250.05", "-125005"},
+		{"(7.50 USD)", ".", "-7.5", "-750"},
+		{"950,00-", ",", "-950", "-95000"},
+		{"1.200,50- EUR", ",", "-1200.5", "-120050"},
+		{"1,50 €\u2212", ",", "-1.5", "-150"},
+		{"950,-", ",", refused, refused}, // which is 950,00
+		{"-5-", ".", refused, refused},
+		{"(5-)", ".", refused, refused},
+		{"5- €-", ".", refused, refused},
+		{"$--", ".", refused, refused},
+		{"120 GSM", ".", refused, refused},
+		{"5 sek", ".", refused, refused},
+		{"$5 USD", ".", refused, refused},
 		{"$0.125", ".", "0.125", refused},
 		{"99999999999999", ".", "99999999999999", refused},
 		{"$1234567890123.456", ".", refused, refused},
@@ -83,4 +98,24 @@ func TestAmountsHaveOneUnit(t *testing.T) {
 		{`{"n":"$1"}` + "\n\n" + `{"n":"€2"}`, resumed, "! line 3: field " + other},
 		{`{"n":1.15}` + "\n" + `{"n":"(2)"}`, cents, `[{"n":115}] [{"n":-200}]`},
 	})
+}
+
+// A bank's amounts are not stored as text, in which they would sort wrongly. Codes and sizes still are.
+func TestAdviceOnAmounts(t *testing.T) {
+	const rows = `[{"a":"x","n":-950}] [{"a":"y","n":1200.5}]`
+	for file, flags := range map[string]string{
+		"a;n\nx;950,00-\ny;1.200,50\n":         "--type 'n=amount' --decimal ,",
+		"a;n\nx;950.00-\ny;1200.50\n":          "--type 'n=amount'",
+		"a;n\nx;-950.00 SEK\ny;1,200.50 SEK\n": "--type 'n=amount' --decimal .",
+		"a;n\nx;EUR -950\ny;EUR 1200.50\n":     "--type 'n=amount'",
+	} {
+		if got := followAdvice(t, file, Options{}, flags); got != rows {
+			t.Errorf("%q: got %s, want %s", file, got, rows)
+		}
+	}
+	followAdvice(t, "a;n\nx;5 SEK\ny;5 NOK\n", Options{}, "--type 'n=string'")
+	const codes = "flight,course,ticket,paper,age\nSAS 1234,CAD101,PEN-7,120 GSM,18-24\nKLM 987,CAD102,PEN-8,250 GSM,65-\n"
+	if got := readExactly(strings.NewReader(codes), Options{}); strings.Contains(got, "! ") {
+		t.Errorf("got %s, want rows of text", got)
+	}
 }

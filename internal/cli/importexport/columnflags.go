@@ -14,19 +14,21 @@ type columnFlags struct {
 	file    *csvFile
 	records []record
 
-	surplus    []string // the columns that the object would refuse
-	types      []string // as column=type
-	examples   []string // of the columns without a type
-	remarks    []string // on the types that are not the obvious ones
-	hasAmounts bool     // among types
-	null       string   // the text for nil, given or advised
-	numbers    []string // the cells that --decimal would affect
-	ambiguous  []string // those of them that need it, whatever the delimiter
-	times      timeFlags
+	surplus     []string // the columns that the object would refuse
+	types       []string // as column=type
+	examples    []string // of the columns without a type
+	remarks     []string // on the types that are not the obvious ones
+	hasAmounts  bool     // among types
+	null        string   // the text for nil, given or advised
+	numbers     []string // the cells that --decimal would affect
+	ambiguous   []string // those of them that need it, whatever the delimiter
+	times       timeFlags
+	timeColumns []int // their indexes
 }
 
 // adviseColumns adds the flags that the records need. untyped has an example for each column that must get a type.
-func (f *csvFile) adviseColumns(records []record, untyped map[*column]string, a *advice) {
+// It returns the indexes of the columns that then have the type time.
+func (f *csvFile) adviseColumns(records []record, untyped map[*column]string, a *advice) (timeColumns []int) {
 	flags := columnFlags{file: f, records: records, null: f.options.Null, times: timeFlags{format: &f.options.Times}}
 	for _, c := range f.importedColumns() {
 		switch {
@@ -45,6 +47,7 @@ func (f *csvFile) adviseColumns(records []record, untyped map[*column]string, a 
 	flags.adviseNull(a)
 	flags.adviseDecimal(a)
 	flags.times.advise(a)
+	return flags.timeColumns
 }
 
 // addRefused notes a column that the method lacks, unless all its cells are nil.
@@ -76,7 +79,7 @@ func (cf *columnFlags) addUndeclared(c *column, example string) {
 		return
 	}
 	cf.null = null
-	cf.addCells(cells, typ)
+	cf.addCells(c, cells, typ)
 }
 
 // addDeclared finds the flags that a column's type needs. A cell that no flag makes readable stops the import at its row.
@@ -100,7 +103,7 @@ func (cf *columnFlags) addDeclared(c *column) {
 	if !c.required && c.index != cf.file.key.index {
 		cf.null, _ = cf.oddCell(c, typ)
 	}
-	cf.addCells(cells, typ)
+	cf.addCells(c, cells, typ)
 }
 
 // addType reports whether the column is new, since the key column comes twice.
@@ -115,9 +118,10 @@ func (cf *columnFlags) addType(c *column, typ string) bool {
 }
 
 // addCells notes the cells of a column, which may need further flags as the given type.
-func (cf *columnFlags) addCells(cells []string, typ string) {
+func (cf *columnFlags) addCells(c *column, cells []string, typ string) {
 	switch typ {
 	case typeTime:
+		cf.timeColumns = append(cf.timeColumns, c.index)
 		for _, cell := range cells {
 			cf.times.add(cell)
 		}

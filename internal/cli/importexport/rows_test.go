@@ -154,7 +154,7 @@ func TestRows(t *testing.T) {
 		{"a,n\nx,\"1,234\"\n", resumed, `! line 2: column "n": "1,234" is not a number`},
 		{"a,n\nx,\u221235\n", number, `[{"a":"x","n":-35}]`},
 		{"a,n\nx,(35)\n", resumed, `! line 2: column "n": "(35)" is not a number; pass --type 'n=amount', or --type 'n=cents'`},
-		{"a,n\nx,35-\n", number, `! line 2: column "n": "35-" is not a number; save negative numbers with a leading minus sign`},
+		{"a,n\nx,(35\n", number, `! line 2: column "n": "(35" is not a number; save negative numbers with a leading minus sign`},
 		{"a,n\nx,5 kg\n", number, `! line 2: column "n": "5 kg" is not a number; save numbers with the digits 0-9, and without units`},
 		{"a,n,m\nTotal,5\n", number, `! line 2: too few cells: found 2, expected 3 as in the header in line 1; if this row is a total`},
 		{"'=a,b\n'+44,''-1\n'=a,b\n'tis,'\n", Options{Apostrophes: ApostrophesStrip}, `[{"=a":"+44","b":"'-1"}] [{"=a":"'tis","b":"'"}]`},

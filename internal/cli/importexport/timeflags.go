@@ -12,7 +12,7 @@ import (
 )
 
 // sortableTime matches a date or a time of ISO 8601, which may stay text, since it sorts as it should.
-var sortableTime = lazyregexp.New(`^\d{4}-\d\d-\d\d([Tt ]\d\d:[\d:.,]+ ?([Zz]|UTC|[-+][\d:]+)?)?$`)
+var sortableTime = lazyregexp.New(`^\d{4}-\d\d-\d\d([Tt ]\d\d[:.][\d:.,]+ ?([Zz]|UTC|[-+][\d:]+)?)?$`)
 
 // looksLikeDate leaves out what the type time reads, but other columns have too: versions, phone numbers and serial numbers.
 func looksLikeDate(cell string) bool {
@@ -26,8 +26,29 @@ func looksLikeDate(cell string) bool {
 	return isUsualYear && w.separator != ' ' && !mayBeVersion
 }
 
-func isUnsortableDate(cell string) bool {
-	return looksLikeDate(cell) && !sortableTime.MatchString(cell)
+// The parts of timeInWords.
+const (
+	numericDate = `\d{1,4}[-./年] ?\d\d?[-./月] ?\d{1,4}`
+	namedDate   = `(?:\d\d?\.?[- ](?:de )?\pL{3,}\.?,?[- ](?:de )?|\pL{3,}\.? \d\d?,? )(?:19|20)\d\d`
+	anyClock    = `(?:[01]?\d|2[0-4])(?:[:.h][0-5]\d|時| ?(?i:[ap]\.? ?m\b))`
+)
+
+// timeInWords matches a date after any weekday, and a time of day after a few more words, in any language.
+var timeInWords = lazyregexp.New(`^(?:\pL+[.,]+ )?(?:(` + numericDate + `)|` + namedDate + `)\D{0,11}[^\d.]` + anyClock)
+
+// isoStart matches what begins with a date of ISO 8601, and so sorts by that date.
+var isoStart = lazyregexp.New(`^\d{4}-\d\d-\d\d`)
+
+// beginsWithTime reports whether a cell begins with a date and a time of day, even if the type time can't read it.
+func beginsWithTime(cell string) bool {
+	m := timeInWords.FindStringSubmatch(cell[:min(len(cell), timeBytesMax)])
+	return m != nil && (m[1] == "" || looksLikeDate(m[1])) && !isoStart.MatchString(cell)
+}
+
+func looksLikeTime(cell string) bool { return looksLikeDate(cell) || beginsWithTime(cell) }
+
+func isUnsortableTime(cell string) bool {
+	return looksLikeTime(cell) && !sortableTime.MatchString(cell)
 }
 
 // timeFlags collects what the cells of the type time need. Its strings are the first such cells.
@@ -89,6 +110,20 @@ func (tf *timeFlags) addEvidence(cell string, w *writtenTime) {
 
 func common(a, b []string) []string {
 	return matching(a, func(s string) bool { return slices.Contains(b, s) })
+}
+
+// adviseCells adds all that the given cells need.
+func (f *TimeFormat) adviseCells(cells []string, a *advice) {
+	flags := timeFlags{format: f}
+	for _, cell := range cells {
+		flags.add(cell)
+	}
+	flags.advise(a)
+	check := newClockCheck(*f, a)
+	for _, cell := range cells {
+		check.add(cell)
+	}
+	check.advise(a)
 }
 
 // advise adds a flag only if the cells prove its value. The user must choose the others.

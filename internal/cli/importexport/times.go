@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/syncsh/syncsh/internal/diag"
 	"github.com/syncsh/syncsh/internal/lua/luastd"
 )
 
@@ -23,26 +24,26 @@ const (
 // DateOrders lists the valid values of TimeFormat.Order.
 var DateOrders = [...]string{OrderDMY, OrderMDY, OrderYMD}
 
+// The meanings of a time that occurs twice, because the clocks went back.
+const (
+	RepeatedFirst  = "first"
+	RepeatedSecond = "second"
+)
+
+// RepeatedHours lists the valid values of TimeFormat.RepeatedHour.
+var RepeatedHours = []string{RepeatedFirst, RepeatedSecond}
+
 // secondsMax is the end of the year 9999. A larger time is in a smaller unit.
 const secondsMax = 253402300799
 
 // A TimeFormat says how to read the times that have several meanings. Any field may be zero.
 type TimeFormat struct {
-	Order     string         // of a date that doesn't show its own
-	Zone      *time.Location // of a time without an offset
-	FirstYear int            // the earliest that two digits stand for
-}
+	Order        string         // of a date that doesn't show its own
+	Zone         *time.Location // of a time without an offset
+	FirstYear    int            // the earliest that two digits stand for
+	RepeatedHour string         // which of two equal times is meant
 
-// ParseZone reads the name of a time zone, or an offset such as +01:00.
-func ParseZone(text string) (*time.Location, error) {
-	var w writtenTime
-	if text != "" && w.readZone(text) && w.hasOffset {
-		return time.FixedZone(text, int(w.offset/time.Second)), nil
-	}
-	if zone, err := time.LoadLocation(text); err == nil && text != "" && text != "Local" {
-		return zone, nil
-	}
-	return nil, errors.New("expected a zone such as UTC or Europe/Berlin, or an offset such as +01:00")
+	readsOffsets bool // in a cell that may also be a span
 }
 
 const (
@@ -50,13 +51,21 @@ const (
 	yearAdvice = "name the earliest year that it may stand for with --first-year, such as 1950"
 )
 
+var (
+	errSpan = fmt.Errorf("may be a span of hours, or a time with an offset; give spans the type string, or pass --ignore %s if the column has offsets",
+		diag.AmbiguousFile)
+	errRepeated = errors.New("choose one for all such times with --repeated-hour, as first or second")
+)
+
 // seconds reads a cell. Its errors continue a sentence that begins with the cell.
 func (f *TimeFormat) seconds(text string) (float64, error) {
 	w, err := splitTime(text)
-	if err != nil {
+	if errors.Is(err, errNoTime) {
 		if seconds, err := luastd.ParseTime(text); err == nil { // package time has no leap seconds
 			return seconds, nil
 		}
+	}
+	if err != nil {
 		return 0, notATime(text, err)
 	}
 	day, err := f.day(&w)
@@ -107,6 +116,8 @@ func orderAdvice(orders []string) string {
 // moment returns the time at which the clocks of the cell's zone show what wall shows in UTC.
 func (f *TimeFormat) moment(w *writtenTime, wall time.Time) (time.Time, error) {
 	switch {
+	case w.mayBeSpan && !f.readsOffsets:
+		return wall, errSpan
 	case w.hasOffset:
 		return wall.Add(-w.offset), nil
 	case f.Zone == nil && w.hasClock:
@@ -133,10 +144,13 @@ func (f *TimeFormat) moment(w *writtenTime, wall time.Time) (time.Time, error) {
 		return moments[0], nil
 	case !w.hasClock && moments == nil: // the day began when the clocks went forward
 		return skipped, nil
-	case !w.hasClock:
+	case moments != nil && (!w.hasClock || f.RepeatedHour == RepeatedFirst):
 		return slices.MinFunc(moments, time.Time.Compare), nil
+	case moments != nil && f.RepeatedHour == RepeatedSecond:
+		return slices.MaxFunc(moments, time.Time.Compare), nil
 	case moments != nil:
-		return wall, fmt.Errorf("occurs twice in %v, because the clocks went back; add its offset, as in %s", f.Zone, moments[0].In(f.Zone).Format("15:04 -07:00"))
+		return wall, fmt.Errorf("occurs twice in %v, because the clocks went back; %w, or add its offset, as in %s",
+			f.Zone, errRepeated, moments[0].In(f.Zone).Format("15:04 -07:00"))
 	case w.abbreviation != "":
 		return wall, fmt.Errorf("is in %s, which %v is not at that time; check --zone, or write an offset", w.abbreviation, f.Zone)
 	}

@@ -40,9 +40,15 @@ func TestTimesWithOneMeaning(t *testing.T) {
 			"2026-03-04T12:05Z", "2026-03-04 17:35:00+05:30", "2026-03-04T13:05:00+0100", "2026-03-04 13:05:00 +01", "2026/03/04 12:05pm GMT",
 			"Wed, 04 Mar 2026 12:05:00 GMT", "Wed Mar 4 12:05:00 +0000 2026", "04/Mar/2026:05:05:00 -0700", "2026-03-04 13:05:00 +0100 CET",
 			"Wed Mar 04 2026 13:05:00 GMT+0100 (Central European Standard Time)",
+			"2026/03/04 1:05:00 PM GMT+1", "2026/03/04 5:35 PM GMT+5:30", "2026/03/04 7:05 a. m. UTC-5", "2026/03/04 12:05:00\u00a0p.\u00a0m. UTC",
+			"2026/03/04 12.05 UTC", "4 Mar 2026, 14.05.00 +02:00", "2026/03/04-12:05:00 UTC", "2026/03/04 - 12:05 UTC",
+			"2026-03-04T04:05-08:00", "2026-03-04 04:05:00-08:00", "2026-03-04 04:05 -08:00", "2026-03-04 04:05-0800", "2026-03-04 02:35:00-09:30",
+			"2026-03-05 02:05:00+14:00", "2026-03-04 00:05:00-12:00", "2026-03-04 07:09:00-04:56",
 		},
 		"2026-03-04T12:05:00.25Z": {"2026-03-04T12:05:00.25Z", "2026-03-04 12:05:00,250 UTC"},
 		"2017-01-01T00:00:00Z":    {"2016-12-31T23:59:60Z"},
+		"1840-01-01T15:56:08Z":    {"1840-01-01 00:00:00-15:56:08"},
+		"1971-01-01T00:44:30Z":    {"1971-01-01 00:00:00-00:44:30"},
 		"0001-01-01T00:00:00Z":    {"0001-01-01"},
 	} {
 		for _, cell := range cells {
@@ -83,6 +89,11 @@ func TestTimesThatNeedAFlag(t *testing.T) {
 		{berlin, "2026-07-01", "2026-06-30T22:00:00Z"},
 		{berlin, "2026-07-01T09:30:00Z", "2026-07-01T09:30:00Z"},
 		{berlin, "2026-10-25 02:30", "occurs twice"},
+		{berlin, "14.10.2025 18.05", "2025-10-14T16:05:00Z"},
+		{berlin, "14/10/2025 8:05:00 p. m.", "2025-10-14T18:05:00Z"},
+		{TimeFormat{Zone: berlin.Zone, RepeatedHour: RepeatedFirst}, "2026-10-25 02:30 CET", "2026-10-25T01:30:00Z"},
+		{TimeFormat{Zone: berlin.Zone, RepeatedHour: RepeatedFirst}, "2026-03-29 02:30", "was skipped"},
+		{TimeFormat{Zone: mustZone("America/Havana"), RepeatedHour: RepeatedSecond}, "2026-11-01", "2026-11-01T04:00:00Z"}, // it had two midnights
 		{berlin, "2026-10-25 02:30 CEST", "2026-10-25T00:30:00Z"},
 		{berlin, "2026-10-25 02:30 CET", "2026-10-25T01:30:00Z"},
 		{berlin, "2026-10-25 03:00", "2026-10-25T02:00:00Z"},
@@ -100,12 +111,15 @@ func TestCellsThatAreNoTimes(t *testing.T) {
 	for _, cell := range []string{
 		"31.02.2026", "13/13/2026", "4 Mai 2026", "Mar 2026", "9:30", ":", "2026-03-04 25:00", "2026-03-04 13:00 PM", "2026-03-04 9:30 +01 +02",
 		"2026-03-04 9:30 (local)", "2026-03-04 9", "1.2.3.4", "-2026-03-04", "3 Mar 226", strings.Repeat("1", 200) + "x",
+		"2026-03-04-08:00", "2026-03-04 -08:00", "2026-03-04+08:00", "13.03.2026 9-10:00", "13.03.2026 9:00-10:00 AM", "13.03.2026 9.00-10.00",
+		"2026-03-13 09:00:00-17:00", "2026-03-13T09:00:00+15:00", "2026-03-13 09:00:00-10:15", "2026-03-13 09:00:13-10:22:41", "2026-03-13 09:00 GMT+15",
+		"13.03.2026 - 14.03.26", "13.03.2026 18.5", "13.03.2026 8:05 p.", "13.03.2026 8:05 p. 2026", "13.03.2026 8:05 +1",
 	} {
 		checkTime(t, all, cell, "is not a time")
 	}
 	checkTime(t, all, "46085", "spreadsheet's count of days")
 	checkRows(t, []rowsCase{{`{"at":1767139200000}`, Options{Types: map[string]string{"at": typeTime}}, `! line 1: field "at": 1767139200000 is no time in Unix seconds`}})
-	for _, name := range []string{"", "Local", "Berlin", "+1"} {
+	for _, name := range []string{"", "Local", "Berlin", "+1", "-17:00", "EST", "MST"} {
 		if _, err := ParseZone(name); err == nil {
 			t.Errorf("the zone %q was accepted", name)
 		}
@@ -181,6 +195,47 @@ func TestTextThatOnlyResemblesDates(t *testing.T) {
 	const file = "version,phone,part,iso,month\n1.10.12,12 03 2026,12-3-4567,2026-03-04T09:30:00+01:00,May\n2.1.10,11 04 2025,11-2-9000,2026-03-05 10:00,June\n"
 	if got := readExactly(strings.NewReader(file), Options{}); strings.Contains(got, "! ") {
 		t.Errorf("got %s, want rows of text", got)
+	}
+	for _, cell := range []string{
+		"2026-03-04 18:05 kickoff", "2026-03-04 18.05", "2026-03-04-08:00", "14.10.2025 kickoff", "10.10.20.17", "10.10.20.17:8080", "1.4.12 build 12:05", "12 May Street",
+	} {
+		if got := readExactly(strings.NewReader("a;b\nx;"+cell), Options{}); strings.Contains(got, "! ") {
+			t.Errorf("%s: got %s, want a row of text", cell, got)
+		}
+	}
+}
+
+// Times that the type can't read would sort wrongly too, so they become text only with a flag.
+func TestAdviceOnUnreadableTimes(t *testing.T) {
+	for _, cell := range []string{
+		"14.10.2025 um 18:05 Uhr", "14.10.2025 klo 18.05", "14/10/2025 à 18h05", "10/14/2025 8pm", "Di., 14. Oktober 2025 18:05",
+		"14 de octubre de 2025, 18:05", "2025/10/14 下午8:05:00", "2025. 10. 14 오후 8:05", "13.03.2026 09:00-17:00", "13.03.2026-08:00",
+	} {
+		if got, want := followAdvice(t, "a;b\nx;"+cell, Options{}, "--type 'b=string'"), `[{"a":"x","b":"`+cell+`"}]`; got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+	for _, cell := range []string{"14.10.2025 18.05", "14/10/2025 6:05:00 p. m.", "2025/10/14 7:05:00 PM GMT+1"} {
+		got := followAdvice(t, "a;b\nx;"+cell, Options{Times: TimeFormat{Zone: time.UTC}}, "--type 'b=time'")
+		if want := `[{"a":"x","b":1760465100}]`; got != want {
+			t.Errorf("%s: got %s, want %s", cell, got, want)
+		}
+	}
+}
+
+// Each zone that the error for EST or MST names is accepted, and has summer time as the error says.
+func TestZonesWithoutSummerTime(t *testing.T) {
+	for name, hours := range map[string]map[string]string{
+		"EST": {"America/New_York": "16", "-05:00": "17"},
+		"MST": {"America/Denver": "18", "America/Phoenix": "19", "-07:00": "19"},
+	} {
+		_, err := ParseZone(name)
+		for zone, hour := range hours {
+			if err == nil || !strings.Contains(err.Error(), zone) {
+				t.Errorf("%s: got %v, want an error that names %s", name, err, zone)
+			}
+			checkTime(t, TimeFormat{Zone: mustZone(zone)}, "2026-07-15 12:00", "2026-07-15T"+hour)
+		}
 	}
 }
 

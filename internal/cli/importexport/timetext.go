@@ -9,6 +9,8 @@ import (
 	"sync"
 	"time"
 	"unicode"
+
+	"github.com/syncsh/syncsh/internal/lazyregexp"
 )
 
 // timeBytesMax exceeds the longest time, which is JavaScript's with the name of its zone.
@@ -17,6 +19,8 @@ const timeBytesMax = 100
 var (
 	errNoTime = errors.New("expected a date such as 2026-03-04, 4.3.2026 or 4 Mar 2026, with English names, and any time of day after it")
 	errNoDate = errors.New("the calendar has no such date")
+	// XML writes a date with its offset as 2026-03-04-08:00.
+	errAfterDash = errors.New("the hours after the dash may be an offset or a time of day; remove an offset, or put a space before a time")
 )
 
 // A writtenTime is a date and time as a cell has them.
@@ -30,6 +34,7 @@ type writtenTime struct {
 	clock        time.Duration
 	hasOffset    bool
 	offset       time.Duration
+	mayBeSpan    bool   // the offset may be the end of a span of hours
 	abbreviation string // of a zone, such as CET
 }
 
@@ -44,19 +49,66 @@ func splitTime(text string) (w writtenTime, err error) {
 	if w.readISO(text) {
 		return w, nil
 	}
-	date := text
-	if colon := strings.IndexByte(text, ':'); colon >= 0 {
-		start := len(strings.TrimRight(text[:colon], digits))
-		if colon-start > 2 { // web servers put a colon after the year
-			start = colon + 1
+	err = w.read(text)
+	if errors.Is(err, errNoTime) {
+		if m := dottedClock.FindStringSubmatch(text); m != nil {
+			w = writtenTime{}
+			err = w.read(m[1] + strings.ReplaceAll(m[2], ".", ":") + m[3])
 		}
-		year, err := w.readClock(text[start:])
-		if err != nil {
-			return w, err
-		}
-		date = text[:start] + year
 	}
-	return w, w.readDate(date)
+	return w, err
+}
+
+// dottedClock splits a cell around a time of day with periods, as in 14.10.2025 18.05. After a dash, it may be a second date.
+var dottedClock = lazyregexp.New(`^([^:]*[^-: ] +)(\d\d?\.\d\d(?:\.\d\d)?)([-+ ].*)?$`)
+
+// read reads a date, and any time of day that has colons.
+func (w *writtenTime) read(text string) error {
+	colon := strings.IndexByte(text, ':')
+	if colon < 0 {
+		return w.readDate(text)
+	}
+	start := colon
+	for start > 0 && isDigit(text[start-1]) {
+		start--
+	}
+	if colon-start > 2 { // web servers put a colon after the year
+		start = colon + 1
+	}
+	date := text[:start]
+	end := start
+	for end < len(text) && (isDigit(text[end]) || strings.IndexByte(":.,", text[end]) >= 0) {
+		end++
+	}
+	clock, rest := text[start:end], text[end:]
+	hasSeconds := strings.Count(clock, ":") > 1
+	year, err := w.readClock(clock, hasSeconds, rest)
+	if err == nil {
+		err = w.readDate(date + year)
+	}
+	switch {
+	case err != nil:
+		return err
+	case strings.HasSuffix(date, "-") && !hasSeconds:
+		return errAfterDash
+	case w.hasOffset && !isRealOffset(w.offset, w.days[slices.Index(w.fits[:], true)].Year()):
+		return errOffset
+	}
+	w.mayBeSpan = mayEndSpan(rest, hasSeconds) && !strings.HasSuffix(date, "T") && !strings.HasSuffix(date, "t")
+	return nil
+}
+
+// mayEndSpan reports whether the text after a time of day may be the end of a span, as in 09:00-10:00 or 9:30-11, as well
+// as an offset. After seconds, the end would have seconds too, and an offset has them only if they are not zero.
+func mayEndSpan(rest string, hasSeconds bool) bool {
+	end, _, _ := strings.Cut(rest, " ")
+	switch {
+	case !strings.HasPrefix(end, "-"):
+		return false
+	case hasSeconds:
+		return len(end) == len("-10:00:00") && strings.HasSuffix(end, ":00")
+	}
+	return len(end) != len("-1000")
 }
 
 // readISO is a fast path for the most common cells: a date of ISO 8601, alone or with a time in UTC.
@@ -82,70 +134,51 @@ func (w *writtenTime) readISO(text string) bool {
 const digits = "0123456789"
 
 // readClock reads a time of day and the words after it. It returns the year if that is among them, as C's ctime writes it.
-func (w *writtenTime) readClock(text string) (year string, err error) {
-	rest := strings.TrimLeft(text, digits+":.,")
+func (w *writtenTime) readClock(clock string, hasSeconds bool, rest string) (year string, err error) {
 	layout := "15:04"
-	if strings.Count(text[:len(text)-len(rest)], ":") > 1 {
+	if hasSeconds {
 		layout = "15:04:05" // which accepts a fraction
 	}
-	t, err := time.Parse(layout, text[:len(text)-len(rest)])
+	t, err := time.Parse(layout, clock)
 	if err != nil {
 		return "", errNoTime
 	}
 	w.hasClock = true
-	w.clock = t.Sub(time.Date(0, time.January, 1, 0, 0, 0, 0, time.UTC))
+	w.clock = t.Sub(yearZero)
 	rest, _, hasZoneName := strings.Cut(rest, " (")
+	half := "" // the first word of "p. m."
 	for word := range strings.FieldsSeq(rest) {
-		switch upper := strings.ToUpper(word); {
-		case (upper == "AM" || upper == "A.M.") && t.Hour() <= 12:
+		upper := half + strings.ToUpper(word)
+		half = ""
+		takesHalf := t.Hour() <= 12 && !w.hasOffset // 9:00-10:00 AM is a span
+		switch {
+		case upper == "A." || upper == "P.":
+			half = upper
+		case (upper == "AM" || upper == "A.M.") && takesHalf:
 			w.clock %= 12 * time.Hour
-		case (upper == "PM" || upper == "P.M.") && t.Hour() <= 12:
+		case (upper == "PM" || upper == "P.M.") && takesHalf:
 			w.clock = w.clock%(12*time.Hour) + 12*time.Hour
-		case len(word) == 4 && isDigits(word) && year == "":
+		case len(upper) == 4 && isDigits(upper) && year == "":
 			year = word
 		case !w.readZone(upper):
 			return "", errNoTime
 		}
 	}
-	if hasZoneName && !w.hasOffset {
+	if half != "" || (hasZoneName && !w.hasOffset) {
 		return "", errNoTime
 	}
 	return year, nil
 }
 
-// offsetLayouts has the layouts of an offset by their lengths.
-var offsetLayouts = map[int]string{3: "-07", 5: "-0700", 6: "-07:00", 9: "-07:00:00"}
+var yearZero = time.Date(0, time.January, 1, 0, 0, 0, 0, time.UTC)
 
-// readZone reads an offset or an abbreviation in capitals, and reports whether word is one.
-func (w *writtenTime) readZone(word string) bool {
-	if isAbbreviation(word) && word != "UTC" && word != "GMT" {
-		w.abbreviation = word
-		return true
-	}
-	offset := strings.TrimPrefix(strings.TrimPrefix(word, "UTC"), "GMT")
-	if offset == "" || word == "Z" {
-		w.hasOffset = true
-		return w.offset == 0
-	}
-	t, err := time.Parse(offsetLayouts[len(offset)], offset)
-	if err != nil || (w.hasOffset && w.offset != 0) {
-		return false
-	}
-	_, seconds := t.Zone()
-	w.hasOffset = true
-	w.offset = time.Duration(seconds) * time.Second
-	return true
-}
-
-func isAbbreviation(word string) bool {
-	return len(word) >= 3 && len(word) <= 5 && strings.Trim(word, "ABCDEFGHIJKLMNOPQRSTUVWXYZ") == ""
-}
+func isDigit(c byte) bool { return '0' <= c && c <= '9' }
 
 func isDigits(text string) bool { return afterDigits(text) == "" }
 
 // afterDigits is several times faster than strings.TrimLeft, which builds a set for each call.
 func afterDigits(text string) string {
-	for text != "" && '0' <= text[0] && text[0] <= '9' {
+	for text != "" && isDigit(text[0]) {
 		text = text[1:]
 	}
 	return text
