@@ -12,6 +12,7 @@ import (
 // columnFlags collects what the columns need.
 type columnFlags struct {
 	file    *csvFile
+	preview *preview
 	records []record
 
 	surplus     []string // the columns that the object would refuse
@@ -28,8 +29,8 @@ type columnFlags struct {
 
 // adviseColumns adds the flags that the records need. untyped has an example for each column that must get a type.
 // It returns the indexes of the columns that then have the type time.
-func (f *csvFile) adviseColumns(records []record, untyped map[*column]string, a *advice) (timeColumns []int) {
-	flags := columnFlags{file: f, records: records, null: f.options.Null, times: timeFlags{format: &f.options.Times}}
+func (f *csvFile) adviseColumns(p *preview, records []record, untyped map[*column]string, a *advice) (timeColumns []int) {
+	flags := columnFlags{file: f, preview: p, records: records, null: f.options.Null, times: timeFlags{format: &f.options.Times}}
 	for _, c := range f.importedColumns() {
 		switch {
 		case c != &f.key && f.options.refuses(c.name):
@@ -54,7 +55,7 @@ func (f *csvFile) adviseColumns(records []record, untyped map[*column]string, a 
 func (cf *columnFlags) addRefused(c *column) {
 	hasValue := func(r record) bool { return c.index < len(r.cells) && !cf.file.isNull(r.cells[c.index], false) }
 	if slices.ContainsFunc(cf.records, hasValue) {
-		cf.surplus = append(cf.surplus, c.name)
+		cf.surplus = append(cf.surplus, cf.preview.flagName(c))
 	}
 }
 
@@ -73,7 +74,7 @@ func (cf *columnFlags) addUndeclared(c *column, example string) {
 	if !cf.addType(c, typ) {
 		return
 	}
-	cf.examples = append(cf.examples, fmt.Sprintf("%q (%s)", c.name, cmp.Or(shown, example)))
+	cf.examples = append(cf.examples, fmt.Sprintf("%q (%s)", cf.preview.flagName(c), cmp.Or(shown, example)))
 	if odd != "" {
 		cf.remarks = append(cf.remarks, fmt.Sprintf("%v would be text because of %s", c, odd))
 		return
@@ -108,7 +109,7 @@ func (cf *columnFlags) addDeclared(c *column) {
 
 // addType reports whether the column is new, since the key column comes twice.
 func (cf *columnFlags) addType(c *column, typ string) bool {
-	pair := c.name + "=" + typ
+	pair := cf.preview.flagName(c) + "=" + typ
 	if slices.Contains(cf.types, pair) {
 		return false
 	}

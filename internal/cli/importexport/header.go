@@ -19,7 +19,7 @@ import (
 func checkHeader(sample []byte, o *Options, a *advice) (*Options, error) {
 	trial := o.trial()
 	l, unclear := findLayout(sample, trial)
-	if l.header == nil || slices.ContainsFunc(l.header, isBinary) { // the caller's findLayout reports it
+	if l.header == nil || slices.ContainsFunc(l.header, o.isBinary) { // the caller's findLayout reports it
 		return o, nil
 	}
 	misfit := l.misfit(sample, o)

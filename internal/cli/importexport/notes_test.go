@@ -98,15 +98,14 @@ func TestRowAfterTheLastLine(t *testing.T) {
 func TestOneErrorNamesEverything(t *testing.T) {
 	filler := strings.Repeat("lamp;31.12.2025;1,50 \x80\n", manyRows)
 	file := "Gr\xf6\xdfe;Tag;Betr\xe4ge\n" + filler + "Caf\xe9;08.11.2025;1.200,00 \x80\na;31.12.2025;2,00 \x80;\nQuelle: Amt\n"
-	flags := fmt.Sprintf("--last-line %d --type 'Tag=time,Beträge=amount' --decimal , --date-order dmy", manyRows+3)
+	flags := fmt.Sprintf("--last-line %d --type 'Tag=time,3=amount' --decimal , --date-order dmy", manyRows+3)
 	for _, o := range []Options{{}, asFile(file, Options{})} {
 		got := readExactly(strings.NewReader(file), o)
 		if !strings.Contains(got, `"Gr\xf6\xdfe" in line 1 is not UTF-8`) || !strings.Contains(got, "has 4 cells") || !strings.HasSuffix(got, "then add: "+flags) {
 			t.Errorf("got %s\nwant the encoding, the shifted row and the flags %s", got, flags)
 		}
 	}
-	converted := strings.NewReplacer("\xf6", "ö", "\xdf", "ß", "\xe4", "ä", "\xe9", "é", "\x80", "€").Replace(file)
-	got := followAdvice(t, converted, Options{Ignore: []diag.Code{diag.RowAltered}}, flags)
+	got := followAdvice(t, file, Options{Encoding: mustEncoding("windows-1252"), Ignore: []diag.Code{diag.RowAltered}}, strings.Replace(flags, "3=", "Beträge=", 1))
 	if want := `[{"Größe":"Café","Tag":1762560000,"Beträge":1200}]`; !strings.Contains(got, want) || strings.Contains(got, "! ") {
 		t.Errorf("got ...%s, want %s and no error", got[len(got)-300:], want)
 	}

@@ -10,9 +10,6 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"unicode/utf8"
-
-	"golang.org/x/text/encoding/charmap"
 )
 
 // adviceBytesMax is how much of a refused input is read, so that the advised flags fit more than its sample.
@@ -25,6 +22,8 @@ type preview struct {
 	sample []byte           // the first sampleBytes
 	text   []byte           // the sample, or what readOn has read
 	isCut  bool             // the input may continue after text
+
+	hasStandIns bool // see adviseEncoding
 }
 
 func newPreview(file io.Reader, sample []byte) *preview {
@@ -66,9 +65,8 @@ func (p *preview) open() (lines io.Reader, isWhole bool) {
 
 // A survey is the result of a quick pass over the lines of a preview.
 type survey struct {
-	invalidLine int    // the first that is not UTF-8, or 0
-	invalidWord string // in that line
-	lastLine    []byte // the last that has more than delimiters; nil if the end of the input is unknown
+	garbled  error  // about the first line that is not in the file's encoding
+	lastLine []byte // the last line that has more than delimiters; nil if the end of the input is unknown
 }
 
 // survey checks the encoding of the lines from first to last, which is 0 for all. A resumed import is not surveyed.
@@ -81,9 +79,8 @@ func (p *preview) survey(first, last int, o *Options) (s survey) {
 	lines.Buffer(make([]byte, sampleBytes), rowBytesMax)
 	for n := 1; (last == 0 || n <= last) && lines.Scan(); n++ {
 		line := lines.Bytes()
-		if s.invalidLine == 0 && n >= first && !utf8.Valid(line) {
-			s.invalidLine = n
-			s.invalidWord = invalidWord(string(line))
+		if s.garbled == nil && n >= first && o.hasGarbled(line) {
+			s.garbled = fmt.Errorf("%.40q in line %d %w", o.garbledWord(string(line)), n, o.encodingError())
 		}
 		if bytes.ContainsFunc(line, isContent) {
 			s.lastLine = append(s.lastLine[:0], line...)
@@ -108,37 +105,4 @@ func (r fillingReader) Read(p []byte) (n int, err error) {
 	return n, err
 }
 
-func (s survey) encodingAdvice() string {
-	return fmt.Sprintf(`%.40q in line %d is not UTF-8; save a sheet as "CSV UTF-8", or convert the file from its encoding, as in 'iconv -f WINDOWS-1252 -t UTF-8'`,
-		s.invalidWord, s.invalidLine)
-}
-
 func isContent(r rune) bool { return !strings.ContainsRune(delimiters+` "`, r) }
-
-func invalidWord(line string) string {
-	for word := range strings.FieldsFuncSeq(line, func(r rune) bool { return !isContent(r) }) {
-		if !utf8.ValidString(word) {
-			return word
-		}
-	}
-	return line
-}
-
-// adviseEncoding advises a conversion if the survey has found invalid text. It then returns the preview as it would be after
-// the most common one, so that the other advice can be given too. No row is ever read that way.
-func (p *preview) adviseEncoding(s survey, a *advice) *preview {
-	if s.invalidLine == 0 {
-		return p
-	}
-	a.explain("%s", s.encodingAdvice())
-	converted := *p
-	converted.text = nil
-	for line := range bytes.Lines(p.text) {
-		if !utf8.Valid(line) {
-			line, _ = charmap.Windows1252.NewDecoder().Bytes(line) // it has a character for every byte
-		}
-		converted.text = append(converted.text, line...)
-	}
-	converted.sample = converted.text[:min(len(converted.text), sampleBytes)]
-	return &converted
-}
