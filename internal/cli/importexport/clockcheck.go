@@ -49,6 +49,11 @@ func (c *clockCheck) note(first *string, cell string, err error) {
 	}
 }
 
+func isNotISO(cell string) bool {
+	var w writtenTime
+	return !w.readISO(cell)
+}
+
 // newClockCheck returns a check for the format that the next attempt would have.
 func newClockCheck(format TimeFormat, a *advice) *clockCheck {
 	format.Order = cmp.Or(format.Order, a.values["--date-order"])

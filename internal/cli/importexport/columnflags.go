@@ -24,11 +24,11 @@ type columnFlags struct {
 	numbers     []string // the cells that --decimal would affect
 	ambiguous   []string // those of them that need it, whatever the delimiter
 	times       timeFlags
-	timeColumns []int // their indexes
+	timeColumns []int // the indexes of those that need a clockCheck
 }
 
 // adviseColumns adds the flags that the records need. untyped has an example for each column that must get a type.
-// It returns the indexes of the columns that then have the type time.
+// It returns the indexes of the columns of times that need a clockCheck.
 func (f *csvFile) adviseColumns(p *preview, records []record, untyped map[*column]string, a *advice) (timeColumns []int) {
 	flags := columnFlags{file: f, preview: p, records: records, null: f.options.Null, times: timeFlags{format: &f.options.Times}}
 	for _, c := range f.importedColumns() {
@@ -87,11 +87,11 @@ func (cf *columnFlags) addUndeclared(c *column, example string) {
 func (cf *columnFlags) addDeclared(c *column) {
 	cells := cf.file.cellsOf(c, cf.records)
 	typ := c.typ
-	if i := slices.IndexFunc(cells, needsAmount); i >= 0 && typ == typeNumber {
+	if typ == typeNumber && slices.ContainsFunc(cells, needsAmount) {
 		if _, odd := cf.oddCell(c, typeAmount); odd == "" {
 			typ = typeAmount
 			if cf.addType(c, typ) {
-				cf.remarks = append(cf.remarks, fmt.Sprintf("%v has %.20q, which is not a plain number", c, cells[i]))
+				cf.remarks = append(cf.remarks, fmt.Sprintf("%v has %.20q, which is not a plain number", c, cells[slices.IndexFunc(cells, needsAmount)]))
 			}
 		}
 	}
@@ -122,7 +122,9 @@ func (cf *columnFlags) addType(c *column, typ string) bool {
 func (cf *columnFlags) addCells(c *column, cells []string, typ string) {
 	switch typ {
 	case typeTime:
-		cf.timeColumns = append(cf.timeColumns, c.index)
+		if len(cells) == 0 || slices.ContainsFunc(cells, isNotISO) { // a program's dates and UTC are not worth a search
+			cf.timeColumns = append(cf.timeColumns, c.index)
+		}
 		for _, cell := range cells {
 			cf.times.add(cell)
 		}

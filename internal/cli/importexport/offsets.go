@@ -34,9 +34,6 @@ var winterZones = map[string]string{
 	"MST": "America/Denver has summer time, and America/Phoenix or -07:00 has none",
 }
 
-// offsetLayouts has the layouts of an offset by their lengths.
-var offsetLayouts = map[int]string{3: "-07", 5: "-0700", 6: "-07:00", 9: "-07:00:00"}
-
 // readZone reads an offset or an abbreviation in capitals, and reports whether word is one.
 func (w *writtenTime) readZone(word string) bool {
 	if isAbbreviation(word) && word != "UTC" && word != "GMT" {
@@ -51,13 +48,12 @@ func (w *writtenTime) readZone(word string) bool {
 	if offset != word && (len(offset) == len("+1") || strings.IndexByte(offset, ':') == len("+1")) { // as in GMT+1
 		offset = offset[:1] + "0" + offset[1:]
 	}
-	t, err := time.Parse(offsetLayouts[len(offset)], offset)
-	if err != nil || (w.hasOffset && w.offset != 0) {
+	duration, ok := parseOffset(offset)
+	if !ok || (w.hasOffset && w.offset != 0) {
 		return false
 	}
-	_, seconds := t.Zone()
 	w.hasOffset = true
-	w.offset = time.Duration(seconds) * time.Second
+	w.offset = duration
 	return true
 }
 

@@ -41,6 +41,9 @@ var isoStart = lazyregexp.New(`^\d{4}-\d\d-\d\d`)
 
 // beginsWithTime reports whether a cell begins with a date and a time of day, even if the type time can't read it.
 func beginsWithTime(cell string) bool {
+	if !strings.ContainsAny(cell, digits) { // spares most text the pattern
+		return false
+	}
 	m := timeInWords.FindStringSubmatch(cell[:min(len(cell), timeBytesMax)])
 	return m != nil && (m[1] == "" || looksLikeDate(m[1])) && !isoStart.MatchString(cell)
 }

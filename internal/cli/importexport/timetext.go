@@ -50,7 +50,7 @@ func splitTime(text string) (w writtenTime, err error) {
 		return w, nil
 	}
 	err = w.read(text)
-	if errors.Is(err, errNoTime) {
+	if errors.Is(err, errNoTime) && strings.Contains(text, ".") {
 		if m := dottedClock.FindStringSubmatch(text); m != nil {
 			w = writtenTime{}
 			err = w.read(m[1] + strings.ReplaceAll(m[2], ".", ":") + m[3])
@@ -77,12 +77,12 @@ func (w *writtenTime) read(text string) error {
 	}
 	date := text[:start]
 	end := start
-	for end < len(text) && (isDigit(text[end]) || strings.IndexByte(":.,", text[end]) >= 0) {
+	for end < len(text) && (isDigit(text[end]) || text[end] == ':' || text[end] == '.' || text[end] == ',') {
 		end++
 	}
 	clock, rest := text[start:end], text[end:]
 	hasSeconds := strings.Count(clock, ":") > 1
-	year, err := w.readClock(clock, hasSeconds, rest)
+	year, err := w.readClock(clock, rest)
 	if err == nil {
 		err = w.readDate(date + year)
 	}
@@ -134,23 +134,20 @@ func (w *writtenTime) readISO(text string) bool {
 const digits = "0123456789"
 
 // readClock reads a time of day and the words after it. It returns the year if that is among them, as C's ctime writes it.
-func (w *writtenTime) readClock(clock string, hasSeconds bool, rest string) (year string, err error) {
-	layout := "15:04"
-	if hasSeconds {
-		layout = "15:04:05" // which accepts a fraction
-	}
-	t, err := time.Parse(layout, clock)
-	if err != nil {
+func (w *writtenTime) readClock(clock, rest string) (year string, err error) {
+	w.clock, w.hasClock = parseClock(clock)
+	if !w.hasClock {
 		return "", errNoTime
 	}
-	w.hasClock = true
-	w.clock = t.Sub(yearZero)
+	if rest == "" {
+		return "", nil
+	}
 	rest, _, hasZoneName := strings.Cut(rest, " (")
 	half := "" // the first word of "p. m."
 	for word := range strings.FieldsSeq(rest) {
 		upper := half + strings.ToUpper(word)
 		half = ""
-		takesHalf := t.Hour() <= 12 && !w.hasOffset // 9:00-10:00 AM is a span
+		takesHalf := w.clock < 13*time.Hour && !w.hasOffset // 9:00-10:00 AM is a span
 		switch {
 		case upper == "A." || upper == "P.":
 			half = upper
@@ -170,8 +167,6 @@ func (w *writtenTime) readClock(clock string, hasSeconds bool, rest string) (yea
 	return year, nil
 }
 
-var yearZero = time.Date(0, time.January, 1, 0, 0, 0, 0, time.UTC)
-
 func isDigit(c byte) bool { return '0' <= c && c <= '9' }
 
 func isDigits(text string) bool { return afterDigits(text) == "" }
@@ -184,46 +179,44 @@ func afterDigits(text string) string {
 	return text
 }
 
-// The layouts of a date whose parts are separated by single spaces. Those in arrays are in the order of DateOrders.
+// The layouts of a date, for parseDate. Those in arrays are in the order of DateOrders.
 var (
-	numericLayouts      = [...]string{"2 1 2006", "1 2 2006", ""}
-	shortNumericLayouts = [...]string{"2 1 06", "1 2 06", "06 1 2"}
-	namedLayouts        = []string{"2 Jan 2006", "Jan 2 2006", "2006 Jan 2"}
-	shortNamedLayouts   = [...]string{"2 Jan 06", "2 Jan 06", "06 Jan 2"}
+	numericLayouts      = [...]string{"dmY", "mdY", ""}
+	shortNumericLayouts = [...]string{"dmy", "mdy", "ymd"}
+	namedLayouts        = []string{"dMY", "MdY", "YMd"}
+	shortNamedLayouts   = [...]string{"dMy", "dMy", "yMd"}
 )
 
 func (w *writtenTime) readDate(text string) error {
-	parts := dateParts(text)
-	if len(parts) == 1 && len(parts[0]) == 8 && (parts[0][:2] == "19" || parts[0][:2] == "20") { // ISO 8601's 20260304
-		parts = []string{parts[0][:4], parts[0][4:6], parts[0][6:]}
-	}
-	if len(parts) != 3 {
+	parts, count := dateParts(text)
+	if count == 1 && len(parts[0]) == 8 && (parts[0][:2] == "19" || parts[0][:2] == "20") { // ISO 8601's 20260304
+		parts = [...]string{parts[0][:4], parts[0][4:6], parts[0][6:]}
+	} else if count != len(parts) {
 		return errNoTime
 	}
-	date := strings.Join(parts, " ")
-	w.shortYear = !slices.ContainsFunc(parts, func(part string) bool { return len(part) == 4 })
+	w.shortYear = !slices.ContainsFunc(parts[:], func(part string) bool { return len(part) == 4 })
 	switch isNumeric := isDigits(parts[0]) && isDigits(parts[1]); {
 	case isNumeric && len(parts[0]) == 4:
-		return w.setDay(date, "2006 1 2")
+		return w.setDay(parts, "Ymd")
 	case isNumeric:
 		w.separator = text[strings.Index(text, parts[0])+len(parts[0])]
 		if w.shortYear {
-			return w.setDays(date, shortNumericLayouts)
+			return w.setDays(parts, shortNumericLayouts)
 		}
-		return w.setDays(date, numericLayouts)
+		return w.setDays(parts, numericLayouts)
 	case !w.shortYear:
-		return w.setDay(date, namedLayouts...)
+		return w.setDay(parts, namedLayouts...)
 	case isDigits(parts[0]):
 		w.separator = namedMonth
-		return w.setDays(date, shortNamedLayouts)
+		return w.setDays(parts, shortNamedLayouts)
 	}
-	return w.setDay(date, "Jan 2 06")
+	return w.setDay(parts, "Mdy")
 }
 
 // setDay sets a date that is the same in any order.
-func (w *writtenTime) setDay(date string, layouts ...string) error {
+func (w *writtenTime) setDay(parts [3]string, layouts ...string) error {
 	for _, layout := range layouts {
-		if day, err := time.Parse(layout, date); err == nil {
+		if day, ok := parseDate(parts, layout); ok {
 			w.setOnlyDay(day)
 			return nil
 		}
@@ -236,12 +229,10 @@ func (w *writtenTime) setOnlyDay(day time.Time) {
 	w.fits = [...]bool{true, true, true}
 }
 
-func (w *writtenTime) setDays(date string, layouts [len(DateOrders)]string) error {
+func (w *writtenTime) setDays(parts [3]string, layouts [len(DateOrders)]string) error {
 	for i, layout := range layouts {
 		if layout != "" {
-			day, err := time.Parse(layout, date)
-			w.days[i] = day
-			w.fits[i] = err == nil
+			w.days[i], w.fits[i] = parseDate(parts, layout)
 		}
 	}
 	if !slices.Contains(w.fits[:], true) {
@@ -250,29 +241,37 @@ func (w *writtenTime) setDays(date string, layouts [len(DateOrders)]string) erro
 	return nil
 }
 
-// dateParts returns the numbers of a date, and the abbreviation of its month if it has a name. It returns nil if the text
-// has anything that is not a part of dates.
-func dateParts(text string) []string {
-	parts := make([]string, 0, 3)
+// dateParts returns the numbers of a date, and one of monthNames if its month has a name. The count is 0 if the text
+// has anything else, or too many parts.
+func dateParts(text string) (parts [3]string, count int) {
 	for text != "" {
 		rest := afterDigits(text)
-		isNumber := len(rest) < len(text)
-		if !isNumber {
+		part := text[:len(text)-len(rest)]
+		if part == "" {
 			rest = strings.TrimLeftFunc(text, unicode.IsLetter)
+			word := strings.ToLower(text[:len(text)-len(rest)])
+			switch dateWords()[word] {
+			case monthName:
+				part = word[:3]
+			case filler:
+			default:
+				return parts, 0
+			}
 		}
-		switch word := text[:len(text)-len(rest)]; {
-		case isNumber:
-			parts = append(parts, word)
-		case word == "":
-			return nil
-		case dateWords()[strings.ToLower(word)] == monthName:
-			parts = append(parts, word[:3])
-		case dateWords()[strings.ToLower(word)] != filler:
-			return nil
+		if part != "" {
+			if count == len(parts) {
+				return parts, 0
+			}
+			parts[count] = part
+			count++
 		}
-		text = strings.TrimLeft(rest, "-/.,: ")
+		text = strings.TrimLeftFunc(rest, isDateSeparator)
 	}
-	return parts
+	return parts, count
+}
+
+func isDateSeparator(r rune) bool {
+	return r == '-' || r == '/' || r == '.' || r == ',' || r == ':' || r == ' '
 }
 
 type dateWord int
