@@ -5,6 +5,8 @@ package importexport
 // --columns reads such a file.
 
 import (
+	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -63,4 +65,59 @@ func looksLikeData(heading string, cells []string) bool {
 		return len(cells) > 0 && !slices.ContainsFunc(cells, func(cell string) bool { return !period.MatchString(cell) })
 	}
 	return dataCell.MatchString(heading) || slices.Contains(cells, heading)
+}
+
+// takeColumns names the columns of a file without a header, whose rows begin at firstLine.
+func (l *layout) takeColumns(sample []byte, firstLine int, o *Options) {
+	*l = layout{delimiter: l.delimiter, headerLine: firstLine - 1, headerless: true, written: o.Columns, header: o.Columns}
+	l.padded = l.delimiter != '\t' && l.hasPaddedRows(sample, o)
+	l.below = l.records(sample, firstLine, sampleRecords, o)
+	l.countFitting()
+}
+
+// hasPaddedRows reports whether a space follows each delimiter in the first rows, except before an empty or quoted cell.
+func (l *layout) hasPaddedRows(sample []byte, o *Options) (found bool) {
+	r := newCellReader(bytes.NewReader(sample), l, cmp.Or(o.Quoting, QuotingCSV))
+	r.lenient = true
+	for range sampleRecords {
+		cells, _, _ := r.read() // a malformed row shows nothing
+		for i := 1; i < len(cells); i++ {
+			switch {
+			case cells[i] == "" || r.inQuotes(i):
+			case cells[i][0] == ' ':
+				found = true
+			case !strings.Contains(cells[i], `"`): // it may be the end of a padded cell in quotes
+				return false
+			}
+		}
+	}
+	return found
+}
+
+// checkFirstRow rejects a file without a header that is in UTF-16 without a mark, or may begin with a title. Like a note,
+// a title has only its first cell, and is either set apart or unlike the rows.
+func (l *layout) checkFirstRow(o *Options) error {
+	if len(l.below) == 0 {
+		return nil
+	}
+	first := l.below[0]
+	if len(matching(first.cells, func(cell string) bool { return strings.Contains(cell, "\x00") })) == len(first.cells) {
+		return fmt.Errorf("line %d %w", first.line, o.encodingError())
+	}
+	isSparse := func(r record) bool { return isBlank(r.cells[1:]) }
+	full := slices.IndexFunc(l.below, func(r record) bool { return !isSparse(r) })
+	if full <= 0 || len(l.header) < 2 || o.From != 0 || o.KeepsSparse {
+		return nil
+	}
+	isShort := len(first.cells) < len(l.header)
+	isApart := isShort || l.below[full].line > l.below[full-1].line+1
+	if !isApart && (o.NullIsEmpty || slices.ContainsFunc(l.below[full:], isSparse)) {
+		return nil
+	}
+	remedy := "pass --keep-sparse"
+	if isShort {
+		remedy = "add its other cells"
+	}
+	return fmt.Errorf("line %d, %.40q, may be a title; if it is a row, %s; otherwise --resume %d starts below the titles",
+		first.line, first.cells[0], remedy, l.below[full].line)
 }

@@ -54,14 +54,23 @@ func TestColumnsNameAFileWithoutAHeader(t *testing.T) {
 		{"\ufeff1\tAnn\r\n\r\n2\tBob", named, rows},
 		{"sep=;\n1;Ann\n2;Bob\n", named, rows},
 		{"1,Ann\n2,Bob\n", resumed, second},
-		// No line is taken for a title or a header, unless it has exactly the names.
-		{"1,\n2,Bob\n", named, `[{"id":"1","name":""}] ` + second},
+		{"1, \"Ann\"\n2, Bob\n", named, rows},
+		{"1,\"Ann\"\n2, Bob\n", named, rows},
+		{"1, Ann\n2,Bob\n", named, `[{"id":"1","name":" Ann"}] ` + second},
+		// A first row with one cell is neither stored nor skipped without a flag.
+		{"1,\n2,Bob\n", named, `! line 1, "1", may be a title; if it is a row, pass --keep-sparse; otherwise --resume 2 starts`},
+		{"Staff\n2,Bob\n", named, `! line 1, "Staff", may be a title; if it is a row, add its other cells; otherwise --resume 2 starts`},
+		{"1,\n2,Bob\n", Options{Columns: named.Columns, KeepsSparse: true}, `[{"id":"1","name":""}] ` + second},
+		{"1,\n2,Bob\n", Options{Columns: named.Columns, NullIsEmpty: true}, `[{"id":"1"}] ` + second},
+		{"1,\n2,Bob\n", resumed, second},
+		{"Staff\n2,Bob\n", resumed, second},
+		// No line is taken for a header, unless it has exactly the names.
 		{"name,id\n2,Bob\n", named, `[{"id":"name","name":"id"}] ` + second},
 		{"id,name\n2,Bob\n", named, second},
 
 		{"1;Ann, Lee\n2;Bob, Roy\n", named, "! the delimiter may be ',' or ';'"},
 		{"1;Ann;Oslo\n2;Bob;Lima\n", named, `! line 1: cell 3, "Oslo", has no name in --columns; name all columns`},
-		{"1\n2,Bob\n", named, "! line 1: too few cells: found 1, expected 2 as in --columns"},
+		{"1,Ann\n2\n3,Cy\n", named, "! line 2: too few cells: found 1, expected 2 as in --columns"},
 		{"\"1\" a,Ann\n", named, `! line 1: extraneous or missing "`},
 		{"1,Ann\n", keyed, `! no column "code" for --key; --columns has ["id" "name"]`},
 		{`{"id":1}`, named, "! --delimiter, "},

@@ -121,7 +121,7 @@ func (f *csvFile) withEndAdvice(err error, first string, cells []string) error {
 	switch {
 	case isTotal(first):
 		return fmt.Errorf("%w; if this row is a total, delete it, or pass --last-line %d", err, f.line-1)
-	case len(cells) < len(withoutEmptyEnd(f.header)):
+	case len(cells) < len(withoutEmptyEnd(f.header)) && f.line > 1:
 		return fmt.Errorf("%w; if only notes follow from here, pass --last-line %d", err, f.line-1)
 	}
 	return err
