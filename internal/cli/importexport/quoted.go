@@ -50,7 +50,7 @@ func (r *quotedReader) read() (cells []string, line int, err error) {
 	r.hasCR = false
 	cells = make([]string, 0, len(r.inQuotes))
 	r.inQuotes = r.inQuotes[:0]
-	for more := true; more; r.rest, more = strings.CutPrefix(r.rest, r.delimiter) {
+	for {
 		cell, err := r.readCell()
 		switch {
 		case err == nil:
@@ -60,9 +60,12 @@ func (r *quotedReader) read() (cells []string, line int, err error) {
 		default:
 			return nil, 0, err
 		}
+		if r.rest == "" {
+			r.settleCRs(cells)
+			return cells, line, nil
+		}
+		r.rest = r.rest[len(r.delimiter):]
 	}
-	r.settleCRs(cells)
-	return cells, line, nil
 }
 
 func (r *quotedReader) readLine() error {
@@ -86,9 +89,12 @@ func (r *quotedReader) readCell() (string, error) {
 	if inQuotes {
 		return r.readQuotedCell()
 	}
-	cell, _, _ := strings.Cut(r.rest, r.delimiter)
+	cell := r.rest
+	if end := strings.Index(cell, r.delimiter); end >= 0 {
+		cell = cell[:end]
+	}
 	r.rest = r.rest[len(cell):]
-	if !r.lenient && strings.Contains(cell, `"`) {
+	if !r.lenient && strings.IndexByte(cell, '"') >= 0 {
 		return "", csv.ErrBareQuote
 	}
 	return cell, nil
@@ -113,7 +119,10 @@ func (r *quotedReader) readQuotedCell() (string, error) {
 			r.rest = after[1:]
 		default:
 			r.rest = after
-			return string(start) + text, r.skipBlanks()
+			if start != nil {
+				text = string(start) + text
+			}
+			return text, r.skipBlanks()
 		}
 	}
 }

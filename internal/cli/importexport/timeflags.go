@@ -41,11 +41,21 @@ var isoStart = lazyregexp.New(`^\d{4}-\d\d-\d\d`)
 
 // beginsWithTime reports whether a cell begins with a date and a time of day, even if the type time can't read it.
 func beginsWithTime(cell string) bool {
-	if !strings.ContainsAny(cell, digits) { // spares most text the pattern
+	start := cell[:min(len(cell), timeBytesMax)]
+	if countDigits(start) < len("dmyyh") { // spares most text the pattern
 		return false
 	}
-	m := timeInWords.FindStringSubmatch(cell[:min(len(cell), timeBytesMax)])
+	m := timeInWords.FindStringSubmatch(start)
 	return m != nil && (m[1] == "" || looksLikeDate(m[1])) && !isoStart.MatchString(cell)
+}
+
+func countDigits(text string) (n int) {
+	for i := range len(text) {
+		if isDigit(text[i]) {
+			n++
+		}
+	}
+	return n
 }
 
 func looksLikeTime(cell string) bool { return looksLikeDate(cell) || beginsWithTime(cell) }

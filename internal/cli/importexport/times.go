@@ -126,10 +126,14 @@ func (f *TimeFormat) moment(w *writtenTime, wall time.Time) (time.Time, error) {
 		return wall, nil
 	}
 	// Package time would pick one of two moments without a word. A change of the clocks lies between these offsets.
+	_, after := wall.Add(24 * time.Hour).In(f.Zone).Zone()
+	_, before := wall.Add(-24 * time.Hour).In(f.Zone).Zone()
+	if after == before && w.abbreviation == "" {
+		return wall.Add(-time.Duration(after) * time.Second), nil
+	}
 	var moments []time.Time
 	var skipped time.Time
-	for _, near := range [...]time.Duration{24 * time.Hour, -24 * time.Hour} {
-		_, offset := wall.Add(near).In(f.Zone).Zone()
+	for _, offset := range [...]int{after, before} {
 		t := wall.Add(-time.Duration(offset) * time.Second)
 		switch name, actual := t.In(f.Zone).Zone(); {
 		case actual != offset:
