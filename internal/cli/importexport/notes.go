@@ -62,9 +62,10 @@ func (f *csvFile) trackNotes(cells []string) {
 	isDashed := isDashed(cells)
 	isApart := isShort || isDashed || (followsGap && !n.hadGap)
 	looksNew := !n.hadSparse && !f.options.NullIsEmpty // a database's rows may well end with nil
+	mayBeginNotes := isSparse && (isApart || looksNew)
 	switch {
 	case n.isOpen() && (isSparse || isShort || isDashed): // a note may have a delimiter or a quote
-	case n.lastRow > 0 && (isDashed || (isSparse && (isApart || looksNew))):
+	case n.lastRow > 0 && (isDashed || mayBeginNotes):
 		n.first = record{line: f.line, cells: []string{strings.Join(cells, "")}}
 	default:
 		n.close()

@@ -77,7 +77,7 @@ func (w *writtenTime) read(text string) error {
 	}
 	date := text[:start]
 	end := start
-	for end < len(text) && (isDigit(text[end]) || text[end] == ':' || text[end] == '.' || text[end] == ',') {
+	for end < len(text) && isPartOfClock(text[end]) {
 		end++
 	}
 	clock, rest := text[start:end], text[end:]
@@ -170,6 +170,8 @@ func (w *writtenTime) readClock(clock, rest string) (year string, err error) {
 func isDigit(c byte) bool { return '0' <= c && c <= '9' }
 
 func isDigits(text string) bool { return afterDigits(text) == "" }
+
+func isPartOfClock(c byte) bool { return isDigit(c) || c == ':' || c == '.' || c == ',' }
 
 // afterDigits is several times faster than strings.TrimLeft, which builds a set for each call.
 func afterDigits(text string) string {
