@@ -12,22 +12,25 @@ import (
 // columnFlags collects what the columns need.
 type columnFlags struct {
 	file    *csvFile
+	preview *preview
 	records []record
 
-	surplus    []string // the columns that the object would refuse
-	types      []string // as column=type
-	examples   []string // of the columns without a type
-	remarks    []string // on the types that are not the obvious ones
-	hasAmounts bool     // among types
-	null       string   // the text for nil, given or advised
-	numbers    []string // the cells that --decimal would affect
-	ambiguous  []string // those of them that need it, whatever the delimiter
-	times      timeFlags
+	surplus     []string // the columns that the object would refuse
+	types       []string // as column=type
+	examples    []string // of the columns without a type
+	remarks     []string // on the types that are not the obvious ones
+	hasAmounts  bool     // among types
+	null        string   // the text for nil, given or advised
+	numbers     []string // the cells that --decimal would affect
+	ambiguous   []string // those of them that need it, whatever the delimiter
+	times       timeFlags
+	timeColumns []int // the indexes of those that need a clockCheck
 }
 
 // adviseColumns adds the flags that the records need. untyped has an example for each column that must get a type.
-func (f *csvFile) adviseColumns(records []record, untyped map[*column]string, a *advice) {
-	flags := columnFlags{file: f, records: records, null: f.options.Null, times: timeFlags{format: &f.options.Times}}
+// It returns the indexes of the columns of times that need a clockCheck.
+func (f *csvFile) adviseColumns(p *preview, records []record, untyped map[*column]string, a *advice) (timeColumns []int) {
+	flags := columnFlags{file: f, preview: p, records: records, null: f.options.Null, times: timeFlags{format: &f.options.Times}}
 	for _, c := range f.importedColumns() {
 		switch {
 		case c != &f.key && f.options.refuses(c.name):
@@ -45,13 +48,14 @@ func (f *csvFile) adviseColumns(records []record, untyped map[*column]string, a 
 	flags.adviseNull(a)
 	flags.adviseDecimal(a)
 	flags.times.advise(a)
+	return flags.timeColumns
 }
 
 // addRefused notes a column that the method lacks, unless all its cells are nil.
 func (cf *columnFlags) addRefused(c *column) {
 	hasValue := func(r record) bool { return c.index < len(r.cells) && !cf.file.isNull(r.cells[c.index], false) }
 	if slices.ContainsFunc(cf.records, hasValue) {
-		cf.surplus = append(cf.surplus, c.name)
+		cf.surplus = append(cf.surplus, cf.preview.flagName(c))
 	}
 }
 
@@ -70,24 +74,24 @@ func (cf *columnFlags) addUndeclared(c *column, example string) {
 	if !cf.addType(c, typ) {
 		return
 	}
-	cf.examples = append(cf.examples, fmt.Sprintf("%q (%s)", c.name, cmp.Or(shown, example)))
+	cf.examples = append(cf.examples, fmt.Sprintf("%q (%s)", cf.preview.flagName(c), cmp.Or(shown, example)))
 	if odd != "" {
 		cf.remarks = append(cf.remarks, fmt.Sprintf("%v would be text because of %s", c, odd))
 		return
 	}
 	cf.null = null
-	cf.addCells(cells, typ)
+	cf.addCells(c, cells, typ)
 }
 
 // addDeclared finds the flags that a column's type needs. A cell that no flag makes readable stops the import at its row.
 func (cf *columnFlags) addDeclared(c *column) {
 	cells := cf.file.cellsOf(c, cf.records)
 	typ := c.typ
-	if i := slices.IndexFunc(cells, needsAmount); i >= 0 && typ == typeNumber {
+	if typ == typeNumber && slices.ContainsFunc(cells, needsAmount) {
 		if _, odd := cf.oddCell(c, typeAmount); odd == "" {
 			typ = typeAmount
 			if cf.addType(c, typ) {
-				cf.remarks = append(cf.remarks, fmt.Sprintf("%v has %.20q, which is not a plain number", c, cells[i]))
+				cf.remarks = append(cf.remarks, fmt.Sprintf("%v has %.20q, which is not a plain number", c, cells[slices.IndexFunc(cells, needsAmount)]))
 			}
 		}
 	}
@@ -100,12 +104,12 @@ func (cf *columnFlags) addDeclared(c *column) {
 	if !c.required && c.index != cf.file.key.index {
 		cf.null, _ = cf.oddCell(c, typ)
 	}
-	cf.addCells(cells, typ)
+	cf.addCells(c, cells, typ)
 }
 
 // addType reports whether the column is new, since the key column comes twice.
 func (cf *columnFlags) addType(c *column, typ string) bool {
-	pair := c.name + "=" + typ
+	pair := cf.preview.flagName(c) + "=" + typ
 	if slices.Contains(cf.types, pair) {
 		return false
 	}
@@ -115,9 +119,12 @@ func (cf *columnFlags) addType(c *column, typ string) bool {
 }
 
 // addCells notes the cells of a column, which may need further flags as the given type.
-func (cf *columnFlags) addCells(cells []string, typ string) {
+func (cf *columnFlags) addCells(c *column, cells []string, typ string) {
 	switch typ {
 	case typeTime:
+		if len(cells) == 0 || slices.ContainsFunc(cells, isNotISO) { // a program's dates and UTC are not worth a search
+			cf.timeColumns = append(cf.timeColumns, c.index)
+		}
 		for _, cell := range cells {
 			cf.times.add(cell)
 		}

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"time"
 	"unicode"
+
+	"github.com/syncsh/syncsh/internal/lazyregexp"
 )
 
 // timeBytesMax exceeds the longest time, which is JavaScript's with the name of its zone.
@@ -17,6 +19,8 @@ const timeBytesMax = 100
 var (
 	errNoTime = errors.New("expected a date such as 2026-03-04, 4.3.2026 or 4 Mar 2026, with English names, and any time of day after it")
 	errNoDate = errors.New("the calendar has no such date")
+	// XML writes a date with its offset as 2026-03-04-08:00.
+	errAfterDash = errors.New("the hours after the dash may be an offset or a time of day; remove an offset, or put a space before a time")
 )
 
 // A writtenTime is a date and time as a cell has them.
@@ -30,6 +34,7 @@ type writtenTime struct {
 	clock        time.Duration
 	hasOffset    bool
 	offset       time.Duration
+	mayBeSpan    bool   // the offset may be the end of a span of hours
 	abbreviation string // of a zone, such as CET
 }
 
@@ -44,19 +49,66 @@ func splitTime(text string) (w writtenTime, err error) {
 	if w.readISO(text) {
 		return w, nil
 	}
-	date := text
-	if colon := strings.IndexByte(text, ':'); colon >= 0 {
-		start := len(strings.TrimRight(text[:colon], digits))
-		if colon-start > 2 { // web servers put a colon after the year
-			start = colon + 1
+	err = w.read(text)
+	if errors.Is(err, errNoTime) && strings.Contains(text, ".") {
+		if m := dottedClock.FindStringSubmatch(text); m != nil {
+			w = writtenTime{}
+			err = w.read(m[1] + strings.ReplaceAll(m[2], ".", ":") + m[3])
 		}
-		year, err := w.readClock(text[start:])
-		if err != nil {
-			return w, err
-		}
-		date = text[:start] + year
 	}
-	return w, w.readDate(date)
+	return w, err
+}
+
+// dottedClock splits a cell around a time of day with periods, as in 14.10.2025 18.05. After a dash, it may be a second date.
+var dottedClock = lazyregexp.New(`^([^:]*[^-: ] +)(\d\d?\.\d\d(?:\.\d\d)?)([-+ ].*)?$`)
+
+// read reads a date, and any time of day that has colons.
+func (w *writtenTime) read(text string) error {
+	colon := strings.IndexByte(text, ':')
+	if colon < 0 {
+		return w.readDate(text)
+	}
+	start := colon
+	for start > 0 && isDigit(text[start-1]) {
+		start--
+	}
+	if colon-start > 2 { // web servers put a colon after the year
+		start = colon + 1
+	}
+	date := text[:start]
+	end := start
+	for end < len(text) && isPartOfClock(text[end]) {
+		end++
+	}
+	clock, rest := text[start:end], text[end:]
+	hasSeconds := strings.Count(clock, ":") > 1
+	year, err := w.readClock(clock, rest)
+	if err == nil {
+		err = w.readDate(date + year)
+	}
+	switch {
+	case err != nil:
+		return err
+	case strings.HasSuffix(date, "-") && !hasSeconds:
+		return errAfterDash
+	case w.hasOffset && !isRealOffset(w.offset, w.days[slices.Index(w.fits[:], true)].Year()):
+		return errOffset
+	}
+	w.mayBeSpan = mayEndSpan(rest, hasSeconds) && !strings.HasSuffix(date, "T") && !strings.HasSuffix(date, "t")
+	return nil
+}
+
+// mayEndSpan reports whether the text after a time of day may be the end of a span, as in 09:00-10:00 or 9:30-11, as well
+// as an offset. After seconds, the end would have seconds too, and an offset has them only if they are not zero.
+func mayEndSpan(rest string, hasSeconds bool) bool {
+	end, _, _ := strings.Cut(rest, " ")
+	switch {
+	case !strings.HasPrefix(end, "-"):
+		return false
+	case hasSeconds:
+		return len(end) == len("-10:00:00") && strings.HasSuffix(end, ":00")
+	}
+	return len(end) != len("-1000")
 }
 
 // readISO is a fast path for the most common cells: a date of ISO 8601, alone or with a time in UTC.
@@ -82,115 +134,91 @@ func (w *writtenTime) readISO(text string) bool {
 const digits = "0123456789"
 
 // readClock reads a time of day and the words after it. It returns the year if that is among them, as C's ctime writes it.
-func (w *writtenTime) readClock(text string) (year string, err error) {
-	rest := strings.TrimLeft(text, digits+":.,")
-	layout := "15:04"
-	if strings.Count(text[:len(text)-len(rest)], ":") > 1 {
-		layout = "15:04:05" // which accepts a fraction
-	}
-	t, err := time.Parse(layout, text[:len(text)-len(rest)])
-	if err != nil {
+func (w *writtenTime) readClock(clock, rest string) (year string, err error) {
+	w.clock, w.hasClock = parseClock(clock)
+	if !w.hasClock {
 		return "", errNoTime
 	}
-	w.hasClock = true
-	w.clock = t.Sub(time.Date(0, time.January, 1, 0, 0, 0, 0, time.UTC))
+	if rest == "" {
+		return "", nil
+	}
 	rest, _, hasZoneName := strings.Cut(rest, " (")
+	half := "" // the first word of "p. m."
 	for word := range strings.FieldsSeq(rest) {
-		switch upper := strings.ToUpper(word); {
-		case (upper == "AM" || upper == "A.M.") && t.Hour() <= 12:
+		upper := half + strings.ToUpper(word)
+		half = ""
+		takesHalf := w.clock < 13*time.Hour && !w.hasOffset // 9:00-10:00 AM is a span
+		switch {
+		case upper == "A." || upper == "P.":
+			half = upper
+		case (upper == "AM" || upper == "A.M.") && takesHalf:
 			w.clock %= 12 * time.Hour
-		case (upper == "PM" || upper == "P.M.") && t.Hour() <= 12:
+		case (upper == "PM" || upper == "P.M.") && takesHalf:
 			w.clock = w.clock%(12*time.Hour) + 12*time.Hour
-		case len(word) == 4 && isDigits(word) && year == "":
+		case len(upper) == 4 && isDigits(upper) && year == "":
 			year = word
 		case !w.readZone(upper):
 			return "", errNoTime
 		}
 	}
-	if hasZoneName && !w.hasOffset {
+	if half != "" || (hasZoneName && !w.hasOffset) {
 		return "", errNoTime
 	}
 	return year, nil
 }
 
-// offsetLayouts has the layouts of an offset by their lengths.
-var offsetLayouts = map[int]string{3: "-07", 5: "-0700", 6: "-07:00", 9: "-07:00:00"}
-
-// readZone reads an offset or an abbreviation in capitals, and reports whether word is one.
-func (w *writtenTime) readZone(word string) bool {
-	if isAbbreviation(word) && word != "UTC" && word != "GMT" {
-		w.abbreviation = word
-		return true
-	}
-	offset := strings.TrimPrefix(strings.TrimPrefix(word, "UTC"), "GMT")
-	if offset == "" || word == "Z" {
-		w.hasOffset = true
-		return w.offset == 0
-	}
-	t, err := time.Parse(offsetLayouts[len(offset)], offset)
-	if err != nil || (w.hasOffset && w.offset != 0) {
-		return false
-	}
-	_, seconds := t.Zone()
-	w.hasOffset = true
-	w.offset = time.Duration(seconds) * time.Second
-	return true
-}
-
-func isAbbreviation(word string) bool {
-	return len(word) >= 3 && len(word) <= 5 && strings.Trim(word, "ABCDEFGHIJKLMNOPQRSTUVWXYZ") == ""
-}
+func isDigit(c byte) bool { return '0' <= c && c <= '9' }
 
 func isDigits(text string) bool { return afterDigits(text) == "" }
 
+func isPartOfClock(c byte) bool { return isDigit(c) || c == ':' || c == '.' || c == ',' }
+
 // afterDigits is several times faster than strings.TrimLeft, which builds a set for each call.
 func afterDigits(text string) string {
-	for text != "" && '0' <= text[0] && text[0] <= '9' {
+	for text != "" && isDigit(text[0]) {
 		text = text[1:]
 	}
 	return text
 }
 
-// The layouts of a date whose parts are separated by single spaces. Those in arrays are in the order of DateOrders.
+// The layouts of a date, for parseDate. Those in arrays are in the order of DateOrders.
 var (
-	numericLayouts      = [...]string{"2 1 2006", "1 2 2006", ""}
-	shortNumericLayouts = [...]string{"2 1 06", "1 2 06", "06 1 2"}
-	namedLayouts        = []string{"2 Jan 2006", "Jan 2 2006", "2006 Jan 2"}
-	shortNamedLayouts   = [...]string{"2 Jan 06", "2 Jan 06", "06 Jan 2"}
+	numericLayouts      = [...]string{"dmY", "mdY", ""}
+	shortNumericLayouts = [...]string{"dmy", "mdy", "ymd"}
+	namedLayouts        = []string{"dMY", "MdY", "YMd"}
+	shortNamedLayouts   = [...]string{"dMy", "dMy", "yMd"}
 )
 
 func (w *writtenTime) readDate(text string) error {
-	parts := dateParts(text)
-	if len(parts) == 1 && len(parts[0]) == 8 && (parts[0][:2] == "19" || parts[0][:2] == "20") { // ISO 8601's 20260304
-		parts = []string{parts[0][:4], parts[0][4:6], parts[0][6:]}
-	}
-	if len(parts) != 3 {
+	parts, count := dateParts(text)
+	if count == 1 && len(parts[0]) == 8 && (parts[0][:2] == "19" || parts[0][:2] == "20") { // ISO 8601's 20260304
+		parts = [...]string{parts[0][:4], parts[0][4:6], parts[0][6:]}
+	} else if count != len(parts) {
 		return errNoTime
 	}
-	date := strings.Join(parts, " ")
-	w.shortYear = !slices.ContainsFunc(parts, func(part string) bool { return len(part) == 4 })
+	w.shortYear = !slices.ContainsFunc(parts[:], func(part string) bool { return len(part) == 4 })
 	switch isNumeric := isDigits(parts[0]) && isDigits(parts[1]); {
 	case isNumeric && len(parts[0]) == 4:
-		return w.setDay(date, "2006 1 2")
+		return w.setDay(parts, "Ymd")
 	case isNumeric:
 		w.separator = text[strings.Index(text, parts[0])+len(parts[0])]
 		if w.shortYear {
-			return w.setDays(date, shortNumericLayouts)
+			return w.setDays(parts, shortNumericLayouts)
 		}
-		return w.setDays(date, numericLayouts)
+		return w.setDays(parts, numericLayouts)
 	case !w.shortYear:
-		return w.setDay(date, namedLayouts...)
+		return w.setDay(parts, namedLayouts...)
 	case isDigits(parts[0]):
 		w.separator = namedMonth
-		return w.setDays(date, shortNamedLayouts)
+		return w.setDays(parts, shortNamedLayouts)
 	}
-	return w.setDay(date, "Jan 2 06")
+	return w.setDay(parts, "Mdy")
 }
 
 // setDay sets a date that is the same in any order.
-func (w *writtenTime) setDay(date string, layouts ...string) error {
+func (w *writtenTime) setDay(parts [3]string, layouts ...string) error {
 	for _, layout := range layouts {
-		if day, err := time.Parse(layout, date); err == nil {
+		if day, ok := parseDate(parts, layout); ok {
 			w.setOnlyDay(day)
 			return nil
 		}
@@ -203,12 +231,10 @@ func (w *writtenTime) setOnlyDay(day time.Time) {
 	w.fits = [...]bool{true, true, true}
 }
 
-func (w *writtenTime) setDays(date string, layouts [len(DateOrders)]string) error {
+func (w *writtenTime) setDays(parts [3]string, layouts [len(DateOrders)]string) error {
 	for i, layout := range layouts {
 		if layout != "" {
-			day, err := time.Parse(layout, date)
-			w.days[i] = day
-			w.fits[i] = err == nil
+			w.days[i], w.fits[i] = parseDate(parts, layout)
 		}
 	}
 	if !slices.Contains(w.fits[:], true) {
@@ -217,29 +243,37 @@ func (w *writtenTime) setDays(date string, layouts [len(DateOrders)]string) erro
 	return nil
 }
 
-// dateParts returns the numbers of a date, and the abbreviation of its month if it has a name. It returns nil if the text
-// has anything that is not a part of dates.
-func dateParts(text string) []string {
-	parts := make([]string, 0, 3)
+// dateParts returns the numbers of a date, and one of monthNames if its month has a name. The count is 0 if the text
+// has anything else, or too many parts.
+func dateParts(text string) (parts [3]string, count int) {
 	for text != "" {
 		rest := afterDigits(text)
-		isNumber := len(rest) < len(text)
-		if !isNumber {
+		part := text[:len(text)-len(rest)]
+		if part == "" {
 			rest = strings.TrimLeftFunc(text, unicode.IsLetter)
+			word := strings.ToLower(text[:len(text)-len(rest)])
+			switch dateWords()[word] {
+			case monthName:
+				part = word[:3]
+			case filler:
+			default:
+				return parts, 0
+			}
 		}
-		switch word := text[:len(text)-len(rest)]; {
-		case isNumber:
-			parts = append(parts, word)
-		case word == "":
-			return nil
-		case dateWords()[strings.ToLower(word)] == monthName:
-			parts = append(parts, word[:3])
-		case dateWords()[strings.ToLower(word)] != filler:
-			return nil
+		if part != "" {
+			if count == len(parts) {
+				return parts, 0
+			}
+			parts[count] = part
+			count++
 		}
-		text = strings.TrimLeft(rest, "-/.,: ")
+		text = strings.TrimLeftFunc(rest, isDateSeparator)
 	}
-	return parts
+	return parts, count
+}
+
+func isDateSeparator(r rune) bool {
+	return r == '-' || r == '/' || r == '.' || r == ',' || r == ':' || r == ' '
 }
 
 type dateWord int
