@@ -3,7 +3,7 @@ import { type _Message, messagesOf } from "./messages.js";
 import { type _Nodes, _MISSES, _TRY } from "./nodes.js";
 import type { _Attempt, _Request } from "./request.js";
 import { after, now, uptime } from "./time.js";
-import { type _Problem, decode, lost } from "./values.js";
+import { type _Problem, asProblem, decode } from "./values.js";
 
 const _BACKLOG = 8 << 20; // characters that an item may have unread; it is then closed, and resumes once they are read
 const _TURNS = 32; // requests in flight that open or close items: each needs a connection meanwhile
@@ -125,7 +125,7 @@ export class _Link {
         }
       }
     } catch (e) {
-      why = e instanceof Error ? lost(e) : (e as _Problem);
+      why = asProblem(e);
     }
     if (this.ended.signal.aborted) return "closed";
     // A proxy may pass only certain routes. Any other error recurs on the item's own connection.

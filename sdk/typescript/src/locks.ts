@@ -146,7 +146,8 @@ export async function holdLock<T>(
       },
     });
   } catch (e) {
-    throw e instanceof Error && e.name === "AbortError" && lost.signal.aborted ? lost.signal.reason : e;
+    const isAbort = (e as Error | undefined)?.name === "AbortError"; // under Jest, those of Node.js are no Errors
+    throw isAbort && lost.signal.aborted ? lost.signal.reason : e;
   } finally {
     signal?.removeEventListener("abort", abort);
     lease.stop();

@@ -1,7 +1,7 @@
 // The request for a cluster's status.
 import type { _Nodes } from "./nodes.js";
 import { now, sleep } from "./time.js";
-import { type _Problem, type _Value, SyncshError, lost } from "./values.js";
+import { type _Value, SyncshError, asProblem } from "./values.js";
 
 const _STATUS_PAUSE = 50; // milliseconds between attempts; it doubles up to ten times as long
 
@@ -26,7 +26,7 @@ export async function _readStatus(nodes: _Nodes, timeout: number): Promise<Statu
     try {
       return JSON.parse(await nodes.text({ method: "GET", path: "status?" }, { node, patience, by }));
     } catch (e) {
-      const problem = e instanceof Error ? lost(e) : (e as _Problem); // an Error means that the response is not JSON
+      const problem = asProblem(e);
       nodes.leave(node);
       if (problem.status < 503 || now() + pause >= by) throw new SyncshError(problem);
     }
