@@ -47,3 +47,46 @@ jobs = Consumer(Queue(), "o", 3600)
 		})
 	}
 }
+
+// Each job starts from the context in which its worker was started, whatever earlier jobs have set. Python's jobs
+// still share their thread's variables. The programs stand in for the queue.
+func TestJobsStartFromTheWorkersContext(t *testing.T) {
+	dir := writeRuntimes(t)
+	const ts = `const { consumeQueue } = await import("./syncsh.js");
+const tenant = new (await import("node:async_hooks")).AsyncLocalStorage();
+const stop = new AbortController(), seen = [];
+let id = 0;
+const _call = async () => [{ value: 1, id: ++id, tries: 1, receipt: id }, false];
+function work(job) {
+  if (seen.push(tenant.getStore()) === 3) stop.abort();
+  tenant.enterWith(job.id);
+}
+await tenant.run("public", () => consumeQueue({ _call }, "o", work, { signal: stop.signal }));
+console.log(...seen);`
+	const py = `import asyncio, contextvars, itertools, threading
+from syncsh import Consumer
+tenant, local, ids, seen = contextvars.ContextVar("tenant", default=None), threading.local(), itertools.count(1), []
+class Queue:
+    timeout = 60
+    def _run(self, *_):
+        return [{"value": 1, "id": (id := next(ids)), "tries": 1, "receipt": id}, False]
+def work(job):
+    seen.append(tenant.get() if vars(local).setdefault("first", job.id) == 1 else "another thread")
+    tenant.set(job.id)
+    if len(seen) == 3: jobs.stop()
+jobs = Consumer(Queue(), "o", 3600)
+tenant.set("public")
+`
+	for _, c := range []struct{ name, command, program string }{
+		{"typescript", "node", ts},
+		{"run", "python3", py + "jobs.run(work)\nprint(*seen)"},
+		{"arun", "python3", py + "asyncio.run(jobs.arun(work))\nprint(*seen)"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			if out := runClient(t, dir, c.command, c.program); out != "public public public" {
+				t.Errorf("the jobs began as %q, want public each time", out)
+			}
+		})
+	}
+}
