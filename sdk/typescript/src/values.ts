@@ -14,7 +14,7 @@ export const _TOO_LARGE = 413;
 const _TOO_MANY_REQUESTS = 429;
 const _SERVER_ERROR = 500;
 export const _UNAVAILABLE = 503;
-const _GATEWAY_TIMEOUT = 504;
+export const _GATEWAY_TIMEOUT = 504;
 
 export const _FROM_PROXY = "a proxy responded with status";
 
@@ -139,6 +139,17 @@ export function decode(text: string): _Value {
   });
 }
 
+// What to send in place of a type that Lua lacks. Times are in seconds, like now(), timers and deadlines.
+const _REPLACEMENTS: Record<string, string> = {
+  BigInt: "String(n)",
+  Date: "seconds, as date.getTime() / 1000",
+  Object: "{ ...object }",
+  Set: "[...set]",
+  "Temporal.Duration": 'seconds, as duration.total("seconds")',
+  "Temporal.Instant": "seconds, as instant.epochMilliseconds / 1000",
+  "Temporal.ZonedDateTime": "seconds, as time.epochMilliseconds / 1000",
+};
+
 /** Writes a value as JSON. Throws a TypeError for one that would not come back equal. */
 export function encode(v: _Value): string {
   if (v === null || v === undefined) return "null";
@@ -163,10 +174,8 @@ export function encode(v: _Value): string {
   }
   const prototype = Object.getPrototypeOf(v);
   if (type !== "Object" || (prototype && Object.getPrototypeOf(prototype))) {
-    const advice = { Set: "[...set]", Date: "date.getTime()", BigInt: "String(n)", Object: "{ ...object }" }[type];
-    reject(
-      `a ${v.constructor?.name ?? type} has no equivalent in Lua: send ${advice ?? "an array, object, string or number"}`,
-    );
+    const advice = _REPLACEMENTS[type] ?? "an array, object, string or number";
+    reject(`a ${v.constructor?.name ?? type} has no equivalent in Lua: send ${advice}`);
   }
   const entries = Object.entries(v).filter(([, x]) => x !== undefined);
   if (entries.length === 1 && Object.hasOwn(FORMS, entries[0]![0])) return `{"$map":${encode(entries)}}`;

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import contextlib
+import datetime
 import json
 import math
 import typing
@@ -129,7 +130,15 @@ def _plain_key(k: Any) -> Any:
 
 
 def _unsupported(v: Any) -> Any:
-    raise TypeError(f"a {type(v).__name__} has no equivalent in Lua: convert it to a list, dict, str or number")
+    if isinstance(v, datetime.datetime):
+        advice = "send seconds, as value.timestamp()"
+    elif isinstance(v, datetime.date):
+        advice = "send seconds, as datetime.combine(value, time(), zone).timestamp(), or a str for the day"
+    elif isinstance(v, datetime.timedelta):
+        advice = "send seconds, as value.total_seconds()"
+    else:
+        advice = "convert it to a list, dict, str or number"
+    raise TypeError(f"a {type(v).__name__} has no equivalent in Lua: {advice}")
 
 
 def _decode(text: str) -> Any:
