@@ -1,6 +1,7 @@
 package rehearse
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -21,30 +22,23 @@ const pathsShown = 5
 // of them, which include those of the deploy, and the doubts about the history on standard error.
 func (v Verdict) WriteText(w io.Writer) error {
 	r := v.rehearsal
+	failing, others := byFirstFailure(r)
+	if err := writeMethods(w, failing, r.Migrates); err != nil {
+		return err
+	}
 	for _, line := range r.Report {
 		fmt.Fprintln(w, line)
 	}
-	differ := false
+	differ := slices.ContainsFunc(r.Methods, func(m *history.Method) bool { return len(m.Differences) > 0 })
 	if g := r.Migration; g != nil {
 		writeMigration(w, g, r.To)
-		differ = len(g.Differences)+len(g.Losses) > 0
+		differ = differ || len(g.Differences)+len(g.Losses) > 0
 	}
-	for _, oneOff := range []bool{false, true} {
-		for _, m := range r.Methods {
-			if m.OneOff() != oneOff || (len(m.Differences) == 0 && !costChanges(m)) {
-				continue
-			}
-			differ = differ || len(m.Differences) > 0
-			if err := writeMethod(w, m); err != nil {
-				return err
-			}
-		}
+	if err := writeMethods(w, others, r.Migrates); err != nil {
+		return err
 	}
 	writePending(w, r.Pending, r.Migrates)
 	differ = differ || len(r.Pending.Failures)+len(r.Pending.Differences) > 0
-	if r.Migrates && failedChunks(r) > 0 {
-		fmt.Fprintln(w, "the replay lacks the changes of the failed chunks, which may explain other differences; --from can start after them")
-	}
 	if failsNow(r) && r.Outdated.Calls > 0 {
 		fmt.Fprintf(w, "failures up to index %d may be due to the scripts and settings of that time; --from %[1]d starts after them\n", r.Outdated.Until)
 	}
@@ -67,6 +61,26 @@ func (v Verdict) WriteText(w io.Writer) error {
 		fmt.Fprintf(w, "if that data is redundant, or its loss is intended, pass --ignore %s\n", diag.DataRemoved)
 	}
 	return writeSummary(w, r, differ, v.all)
+}
+
+// byFirstFailure returns the methods that fail now, beginning with the earliest failure, which may be the cause of all
+// other differences. The other methods follow by name, with the chunks last. A failed chunk has consequences only if the
+// calls ran on a separate copy.
+func byFirstFailure(r *history.Rehearsal) (failing, others []*history.Method) {
+	var chunks []*history.Method
+	for _, m := range r.Methods {
+		switch {
+		case m.Failures() > 0 && (r.Migrates || !m.OneOff()):
+			failing = append(failing, m)
+		case m.OneOff():
+			chunks = append(chunks, m)
+		default:
+			others = append(others, m)
+		}
+	}
+	// A method's differences begin with its earliest failure.
+	slices.SortFunc(failing, func(a, b *history.Method) int { return cmp.Compare(a.Differences[0].Index, b.Differences[0].Index) })
+	return failing, append(others, chunks...)
 }
 
 func isWitnessedLoss(d diag.Diagnostic) bool {
@@ -120,6 +134,22 @@ func writePending(w io.Writer, p history.PendingTimers, migrates bool) {
 	if len(p.Differences) > 0 {
 		fmt.Fprintf(w, "other state after the pending timers (deployed -> new scripts):\n%s\n", strings.Join(p.Differences, "\n"))
 	}
+}
+
+// writeMethods writes those of the methods that have differences, or another cost.
+func writeMethods(w io.Writer, methods []*history.Method, migrates bool) error {
+	for _, m := range methods {
+		if len(m.Differences) == 0 && !costChanges(m) {
+			continue
+		}
+		if err := writeMethod(w, m); err != nil {
+			return err
+		}
+		if migrates && m.OneOff() && m.Failures() > 0 {
+			fmt.Fprintln(w, "the replay lacks the changes of the failed chunks, which may explain other differences; --from can start after them")
+		}
+	}
+	return nil
 }
 
 func writeMethod(w io.Writer, m *history.Method) error {
