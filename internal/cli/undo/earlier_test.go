@@ -4,36 +4,89 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/syncsh/syncsh/internal/test/effort"
 )
 
-// undoAsAdvised expects earlier undos to stop that of an index, and repeats it with the advised arguments.
+// undoAsAdvised expects earlier undos with flags to stop that of an index, and repeats it with the advised arguments.
 func (s *scene) undoAsAdvised(index uint64) *Report {
 	s.t.Helper()
 	o := s.accepting(index)
 	return s.mustUndo(s.adding(o, s.advised(o, "arguments to this one: ")))
 }
 
-func TestAdviceAfterEarlierUndos(t *testing.T) {
+// undoAcross undoes an index, and expects that to include the mistakes of earlier undos.
+func (s *scene) undoAcross(index uint64) *Report {
+	s.t.Helper()
+	report := s.mustUndo(s.accepting(index))
+	if len(report.EarlierUndos) == 0 {
+		s.t.Errorf("the undo of %d has included no earlier one", index)
+	}
+	return report
+}
+
+func TestEarlierUndosAreIncluded(t *testing.T) {
+	runStories(t, []story{
+		{"and the report says so", func(s *scene) {
+			first, second := s.call("bank:add", "ann", 1), s.call("bank:add", "ann", 2)
+			s.call("bank:add", "ann", 4)
+			earlier := s.mustUndo(s.options(first)).Index
+			var out strings.Builder
+			o := s.options(second)
+			o.Out = &out
+			report := s.mustUndo(o)
+			s.expect("bank.cents.ann", "1004")
+			want := fmt.Sprintf("the earlier undo at index %d, so that those calls stay undone: %d\n", earlier, first)
+			if !strings.Contains(out.String(), want) || strings.Count(out.String(), "undoing ") != 1 {
+				s.t.Errorf("the undo printed\n%s\nexpected one mistake, and %q", &out, want)
+			}
+			if len(report.Mistakes) != 1 || !slices.Equal(report.EarlierUndos, []uint64{earlier}) {
+				s.t.Errorf("the report has the mistakes %v and the earlier undos %v, expected one of each", report.Mistakes, report.EarlierUndos)
+			}
+			for _, index := range []uint64{first, second} {
+				if again := s.mustUndo(s.options(index)); again.Index != 0 {
+					s.t.Errorf("repeating the undo of %d has changed the objects", index)
+				}
+			}
+		}},
+		{"even if only an older mistake leads to them", func(s *scene) {
+			first, second := s.call("bank:add", "ann", 1), s.call("bank:add", "ann", 2)
+			s.mustUndo(s.options(first))
+			third := s.call("bank:add", "ann", 4)
+			s.undoAcross(second)
+			s.undoAcross(third)
+			s.expect("bank.cents.ann", "1000")
+		}},
+		{"unless one of them had a flag", func(s *scene) {
+			oldest, plain, flagged := s.call("bank:add", "ann", 1), s.call("bank:add", "ann", 2), s.call("bank:set", "bob", 4)
+			s.call("bank:set", "bob", 4)
+			s.mustUndo(s.options(plain))
+			s.mustUndo(s.adding(s.accepting(flagged), "--skip bank:set"))
+			s.expectRefusal(s.accepting(oldest), fmt.Sprintf("add these arguments to this one: %d %d", plain, flagged))
+		}},
+	})
+}
+
+func TestUndoAfterEarlierUndos(t *testing.T) {
 	effort.Long(t)
 	runStories(t, []story{
-		{"names all of them at once", func(s *scene) {
+		{"includes all of them at once", func(s *scene) {
 			mistake := s.call("bank:add", "ann", 1)
 			for _, cents := range []int{2, 4, 8} {
 				s.mustUndo(s.options(s.call("bank:add", "ann", cents)))
 			}
 			s.call("bank:add", "ann", 16)
-			s.undoAsAdvised(mistake)
+			s.undoAcross(mistake)
 			s.expect("bank.cents.ann", "1016")
 		}},
 		{"keeps a call whose undo was taken back", func(s *scene) {
 			mistake := s.call("bank:add", "ann", 1)
 			wrong := s.mustUndo(s.options(s.call("bank:add", "ann", 2)))
 			s.mustUndo(s.options(wrong.Index))
-			s.undoAsAdvised(mistake)
+			s.undoAcross(mistake)
 			s.expect("bank.cents.ann", "1002")
 		}},
 		{"leaves out a call whose undo was reinstated", func(s *scene) {
@@ -42,7 +95,7 @@ func TestAdviceAfterEarlierUndos(t *testing.T) {
 			for range 3 {
 				last = s.mustUndo(s.options(last)).Index
 			}
-			s.undoAsAdvised(mistake)
+			s.undoAcross(mistake)
 			s.expect("bank.cents.ann", "1000")
 		}},
 		{"reverses the mistake's share of a kept object first", func(s *scene) {
@@ -81,8 +134,8 @@ func TestTakingBackAnIncludedUndo(t *testing.T) {
 			oldest, older := s.call("bank:add", "ann", 1), s.call("bank:add", "ann", 2)
 			innocent, bad := s.call("bank:add", "ann", 4), s.call("bank:add", "ann", 8)
 			wrong := s.mustUndo(s.options(innocent)).Index
-			second := s.undoAsAdvised(bad).Index
-			third := s.undoAsAdvised(older).Index
+			second := s.undoAcross(bad).Index
+			third := s.undoAcross(older).Index
 			s.mustUndo(s.options(s.call("bank:add", "ann", 16)))
 			s.expectRefusal(s.options(wrong, innocent, bad, older), fmt.Sprintf("the undo at index %d includes the one at %d", second, wrong))
 			o := s.adding(s.options(), s.advised(s.options(wrong), instead))
@@ -93,14 +146,14 @@ func TestTakingBackAnIncludedUndo(t *testing.T) {
 				s.mustUndo(o)
 				s.expect("bank.cents.ann", "1005")
 			}
-			s.undoAsAdvised(oldest)
+			s.undoAcross(oldest)
 			s.expect("bank.cents.ann", "1004")
 		}},
 		{"is not needed once the later one is taken back", func(s *scene) {
 			innocent, other := s.call("bank:add", "ann", 1), s.call("bank:add", "ann", 2)
 			wrong := s.mustUndo(s.options(innocent)).Index
-			s.mustUndo(s.options(s.undoAsAdvised(other).Index))
-			s.undoAsAdvised(wrong)
+			s.mustUndo(s.options(s.undoAcross(other).Index))
+			s.undoAcross(wrong)
 			s.expect("bank.cents.ann", "1003")
 		}},
 		{"brings back an import", func(s *scene) {
@@ -108,7 +161,7 @@ func TestTakingBackAnIncludedUndo(t *testing.T) {
 			o := s.options()
 			o.Imports = s.importRows("bank:add", []any{"ann", 2}, []any{"ann", 4})[1:]
 			wrong := s.mustUndo(o).Index
-			s.undoAsAdvised(bad)
+			s.undoAcross(bad)
 			s.mustUndo(s.adding(s.options(), s.advised(s.options(wrong), instead)))
 			s.expect("bank.cents.ann", "1006")
 		}},
@@ -126,8 +179,7 @@ func TestTakingBackAnIncludedUndo(t *testing.T) {
 			from, innocent, to := s.callAs("job", "bank:add", "ann", 1), s.callAs("job", "bank:add", "ann", 2), s.callAs("job", "bank:add", "ann", 4)
 			wrong := s.mustUndo(s.options(innocent)).Index
 			later := s.mustUndo(s.selecting(from, to, "job", "")).Index
-			o := s.adding(s.options(wrong), s.advised(s.options(wrong), "to this one: "))
-			s.expectRefusal(o, fmt.Sprintf("split so that they leave out %d: %d %d %d..%d --by job", innocent, wrong, later, from, to))
+			s.expectRefusal(s.options(wrong), fmt.Sprintf("split so that they leave out %d: %d %d %d..%d --by job", innocent, wrong, later, from, to))
 			s.mustUndo(s.adding(s.options(wrong, later), fmt.Sprintf("%d..%[1]d --by job %d..%[2]d --by job", from, to)))
 			s.expect("bank.cents.ann", "1002")
 		}},
@@ -184,7 +236,7 @@ func TestReplayingAnUndoneImport(t *testing.T) {
 			wrong.Imports = s.importRows("bank:set", prices[0], []any{"bob", 900}, []any{"dora", 1})[:1]
 			s.importRows("bank:set", prices...)
 			s.mustUndo(wrong)
-			o := s.adding(duplicated, s.advised(duplicated, "to this one: "))
+			o := duplicated
 			s.expectRefusal(s.adding(o, "--skip bank:set"), "pass --rerun bank:set instead")
 			s.mustUndo(s.adding(o, fmt.Sprint("--rerun bank:set ", duplicate)))
 			s.expect("bank.cents", `{"ann":7,"bob":9}`)

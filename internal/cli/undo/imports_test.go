@@ -40,22 +40,21 @@ func TestImportOfOneIndex(t *testing.T) {
 			s.mustUndo(s.adding(s.options(report.Blocks[0].Indexes...), report.Command))
 			s.expect("bank.cents", `{"ann":1002,"bob":1004}`)
 		}},
-		{"is printed when an earlier undo needs a single row", func(s *scene) {
+		{"leaves the single row of an earlier undo single", func(s *scene) {
 			bad, blocked := importBoth(s)
 			s.mustUndo(s.options(blocked))
 			o := s.accepting(bad)
 			o.Import = true
-			exact := s.adding(s.options(), s.expectRefusal(o, "earlier undo").Command)
-			s.mustUndo(s.adding(exact, s.advised(o, "to this one: ")))
+			s.mustUndo(o)
 			s.expect("bank.cents", `{"ann":1002,"bob":1004}`)
 		}},
-		{"is what a later undo is told to add", func(s *scene) {
+		{"is what a later undo includes", func(s *scene) {
 			older := s.importRows("bank:add", []any{"ann", 8}, []any{"ann", 16})[0]
 			bad, blocked := importBoth(s)
 			o := s.options(blocked)
 			o.Imports = []uint64{bad}
 			s.mustUndo(o)
-			s.undoAsAdvised(older)
+			s.undoAcross(older)
 			s.expect("bank.cents", `{"ann":1018,"bob":1004}`)
 		}},
 		{"is advised for the other part of a resumed import", func(s *scene) {

@@ -14,7 +14,7 @@ func TestLongSteps(t *testing.T) {
 			ctx, cancel := context.WithCancel(s.t.Context())
 			defer cancel()
 			u := newRun(ctx, s.client, o)
-			s.must(u.startReplay(ctx))
+			s.must(u.startReplay(ctx, u.Request))
 			at, err := u.position(ctx)
 			s.must(err)
 			s.must(u.replayTo(ctx, at))
@@ -26,7 +26,7 @@ func TestLongSteps(t *testing.T) {
 		{"a slow collection is not taken for a node that lags", func(s *scene) {
 			ctx := s.t.Context()
 			u := newRun(ctx, s.client, s.options(s.exec(`bank.x = 1`)))
-			s.must(u.startReplay(ctx))
+			s.must(u.startReplay(ctx, u.Request))
 			u.guard.interrupted = func() error { // unlike free, it is part of every check
 				time.Sleep(2 * lagMax)
 				return nil

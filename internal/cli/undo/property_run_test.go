@@ -100,7 +100,10 @@ func TestUndoOfARunEqualsACleanCluster(t *testing.T) {
 			if first != nil && first.Index != 0 && replayed {
 				p.traffic(6, false)
 				older.Confirm, older.Rerun, older.Skip = accept, o.Rerun, o.Skip
-				last = p.tryUndo(p.rerunDeclined(p.real.adding(older, p.real.advised(older, "to this one: "))))
+				if len(o.Rerun)+len(o.Skip)+len(o.RerunIndexes) > 0 {
+					older = p.real.adding(older, p.real.advised(older, "to this one: "))
+				}
+				last = p.tryUndo(p.rerunDeclined(older))
 			} else if replayed {
 				return
 			}

@@ -52,7 +52,7 @@ func TestRanges(t *testing.T) {
 				s.expect("{bank.cents.ann, branch.cents.ann}", "[977,992]")
 			}
 		}},
-		{"may widen an earlier undo, but must include it", func(s *scene) {
+		{"may widen an earlier undo", func(s *scene) {
 			first := s.call("bank:add", "ann", 1)
 			from := s.callAs("job", "bank:add", "ann", 2)
 			s.callAs("job", "bank:spend", "ann", 40)
@@ -62,9 +62,7 @@ func TestRanges(t *testing.T) {
 			o := s.selecting(1, to, "job", "")
 			s.mustUndo(o)
 			s.expect("bank.cents.ann", "1001")
-			s.expectRefusal(s.options(first, to), fmt.Sprintf("%d..%d --by job --method bank:add", from, to))
-			o.Indexes = []uint64{first}
-			s.mustUndo(o)
+			s.undoAcross(first)
 			s.expect("bank.cents.ann", "1000")
 		}},
 		{"list the user's drops and deploys, and say how to repair those", func(s *scene) {
