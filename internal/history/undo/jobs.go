@@ -6,7 +6,7 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
-	"github.com/syncsh/syncsh/internal/builtin"
+	"github.com/syncsh/syncsh/internal/builtin/queue"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/luafsm/state"
@@ -21,24 +21,23 @@ type Job struct {
 	Value command.Changed // without an old value, like those of a Sample
 }
 
-// jobStates has the state of the jobs in each field of a queue.
-var jobStates = map[string]string{"ready": "ready", "later": "delayed", "taken": "reserved", "retries": "reserved", "dead": "dead"}
-
 // IsQueue reports whether an object is a built-in queue or pqueue.
-func (r *Replay) IsQueue(object string) bool { return r.builtIn(object).Holds == builtin.Jobs }
+func (r *Replay) IsQueue(object string) bool {
+	return slices.Contains(queue.Names, r.builtIn(object).Name)
+}
 
 // jobsChangedBy returns the first few jobs that an undone step has changed, and whether there are more. It must be
 // called before the step is settled. The removed ones are known only while the repaired machine has the actual queue.
-func (r *Replay) jobsChangedBy(s *step, queue string) (jobs []Job, more bool) {
-	before := jobPaths(r.repaired, s.actual.Writes, queue)
-	if _, diverged := r.diverged[queue]; diverged {
+func (r *Replay) jobsChangedBy(s *step, object string) (jobs []Job, more bool) {
+	before := jobPaths(r.repaired, s.actual.Writes, object)
+	if _, diverged := r.diverged[object]; diverged {
 		before = nil
 	}
-	after := jobPaths(r.actual, s.actual.Writes, queue)
+	after := jobPaths(r.actual, s.actual.Writes, object)
 	ids := union(slices.Sorted(maps.Keys(after)), slices.Sorted(maps.Keys(before)))
 	for _, id := range ids[:min(len(ids), sampleChangesMax)] {
 		if p, exists := after[id]; exists {
-			jobs = append(jobs, Job{ID: id, State: jobStates[p[1].String()], Value: jobValue(r.actual, p)})
+			jobs = append(jobs, Job{ID: id, State: queue.States[p[1].String()], Value: jobValue(r.actual, p)})
 		} else {
 			jobs = append(jobs, Job{ID: id, State: "removed", Value: jobValue(r.repaired, before[id])})
 		}
@@ -47,10 +46,10 @@ func (r *Replay) jobsChangedBy(s *step, queue string) (jobs []Job, more bool) {
 }
 
 // jobPaths returns the paths of a queue's jobs that are at, above or below the written paths, by their ids.
-func jobPaths(in *luafsm.Tracer, written []path, queue string) map[int64]path {
+func jobPaths(in *luafsm.Tracer, written []path, object string) map[int64]path {
 	found := map[int64]path{}
 	for _, p := range written {
-		if len(p) < 2 || p[0] != lua.LString(queue) || jobStates[p[1].String()] == "" {
+		if len(p) < 2 || p[0] != lua.LString(object) || queue.States[p[1].String()] == "" {
 			continue
 		}
 		places := p[2:min(len(p), 3)]
@@ -58,8 +57,8 @@ func jobPaths(in *luafsm.Tracer, written []path, queue string) map[int64]path {
 			places = keysAt(in, p)
 		}
 		for _, place := range places {
-			if id, ok := valueAt(in, field(queue, p[1].String(), place, lua.LString("id"))).(lua.LNumber); ok {
-				found[int64(id)] = field(queue, p[1].String(), place)
+			if id, ok := valueAt(in, field(object, p[1].String(), place, lua.LString(queue.JobID))).(lua.LNumber); ok {
+				found[int64(id)] = field(object, p[1].String(), place)
 			}
 		}
 	}
@@ -67,6 +66,6 @@ func jobPaths(in *luafsm.Tracer, written []path, queue string) map[int64]path {
 }
 
 func jobValue(in *luafsm.Tracer, job path) command.Changed {
-	p := append(slices.Clip(job), lua.LString("value"))
+	p := append(slices.Clip(job), lua.LString(queue.JobValue))
 	return command.Changed{Path: encodePath(p), New: seen(valueAt(in, p), state.Limits{Bytes: sampleValueBytesMax})}
 }

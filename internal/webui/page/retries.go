@@ -1,8 +1,6 @@
 package page
 
-// A queue has no state for the failed jobs that wait for a retry, and no method that counts them. Those without a key
-// are in its table retries, and count as reserved. Those with a key are among the delayed jobs in its table later, with a
-// mark. See scripts/lib/jobs_delayed.lua.
+// A queue has no state for the failed jobs that wait for a retry, and no method that counts them. So the console reads its tables.
 
 import (
 	"cmp"
@@ -12,17 +10,14 @@ import (
 	"sync"
 	"time"
 
+	"github.com/syncsh/syncsh/internal/builtin/queue"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-const (
-	// retryMark ends the place of a delayed job that waits for its retry.
-	retryMark = "r"
-	// delayedQueriesMax limits the search for marks, which a page repeats every second. It begins with the jobs that are
-	// due first.
-	delayedQueriesMax = 8
-)
+// delayedQueriesMax limits the search for marks, which a page repeats every second. It begins with the jobs that are
+// due first.
+const delayedQueriesMax = 8
 
 // retries is what a queue's state shows of the jobs that wait for a retry.
 type retries struct {
@@ -44,21 +39,21 @@ func (r queueReader) findRetries(ctx context.Context) (found retries, err error)
 	table := func(name string) *tableReader {
 		return r.console.tableReader(r.queue.Name, command.Path{codec.AppendString(nil, name)})
 	}
-	head, err := table("retries").query(ctx, command.PageQuery{})
+	head, err := table(queue.RetriesTable).query(ctx, command.PageQuery{})
 	if err != nil {
 		return found, err
 	}
 	found.unkeyed = head.Size
 
-	later := table("later")
-	q := command.PageQuery{Order: command.Ascending, Entries: queryBytes, After: true, Omit: []string{"value"}}
+	later := table(queue.DelayedTable)
+	q := command.PageQuery{Order: command.Ascending, Entries: queryBytes, After: true, Omit: []string{queue.JobValue}}
 	for range delayedQueriesMax {
 		page, err := later.query(ctx, q)
 		if err != nil {
 			return found, err
 		}
 		for _, e := range page.Entries {
-			if place := stringOf(e.Key); strings.HasSuffix(place, retryMark) {
+			if place := stringOf(e.Key); queue.WaitsForRetry(stateDelayed, place) {
 				found.keyed = append(found.keyed, place)
 			}
 			q.Key = e.Key
@@ -101,7 +96,7 @@ func (r queueReader) delayedAt(ctx context.Context, places []string) ([]job, err
 	var reads sync.WaitGroup
 	for i, place := range places {
 		reads.Go(func() {
-			justBefore := codec.AppendString(nil, strings.TrimSuffix(place, retryMark))
+			justBefore := codec.AppendString(nil, strings.TrimSuffix(place, queue.RetryMark))
 			var results [][]byte
 			if results, errs[i] = r.query(ctx, method, codec.AppendString(nil, stateDelayed), codec.AppendInt(nil, 1), justBefore); errs[i] != nil {
 				return
