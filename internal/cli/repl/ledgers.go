@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/builtin/ledger"
 	"github.com/syncsh/syncsh/internal/cli/clierr"
 	"github.com/syncsh/syncsh/internal/cli/scan"
 	"github.com/syncsh/syncsh/internal/cli/timers"
@@ -22,7 +23,7 @@ const conversionStalled = 30 * time.Second
 // awaitLedgers waits until each ledger has all its payments in the table payments, so that a report may follow the
 // deploy. It skips those that the login can't read, and so can't report on.
 func awaitLedgers(ctx context.Context, c *client.Client, scripts []command.Script, w io.Writer) error {
-	if !slices.ContainsFunc(scripts, func(s command.Script) bool { return s.Name == "ledger.lua" }) {
+	if !slices.ContainsFunc(scripts, func(s command.Script) bool { return s.Name == ledger.Script }) {
 		return nil
 	}
 	source := scan.Source{Query: func(query []byte, _ bool) (command.Result, error) {
@@ -30,7 +31,7 @@ func awaitLedgers(ctx context.Context, c *client.Client, scripts []command.Scrip
 	}}
 	d, err := c.Describe(ctx)
 	for _, o := range d.Objects {
-		if err == nil && cmp.Or(o.Prototype, o.Name) == "ledger" {
+		if err == nil && cmp.Or(o.Prototype, o.Name) == ledger.Name {
 			err = awaitConversion(ctx, c, source, o.Name, w)
 		}
 	}
@@ -44,12 +45,12 @@ func awaitLedgers(ctx context.Context, c *client.Client, scripts []command.Scrip
 	return fmt.Errorf("the scripts are deployed and the ledger serves calls, but its payments may not all be converted: %w", err)
 }
 
-func awaitConversion(ctx context.Context, c *client.Client, source scan.Source, ledger string, w io.Writer) error {
+func awaitConversion(ctx context.Context, c *client.Client, source scan.Source, object string, w io.Writer) error {
 	before := -1
 	moved := time.Now()
 	printed := moved
 	for {
-		left, converting, err := source.Unconverted(ledger)
+		left, converting, err := source.Unconverted(object)
 		switch {
 		case scan.IsDenied(err), scan.IsNoObject(err):
 			return nil
@@ -59,13 +60,13 @@ func awaitConversion(ctx context.Context, c *client.Client, source scan.Source, 
 			before = left
 			moved = time.Now()
 		case time.Since(moved) > conversionStalled:
-			return fmt.Errorf("the timer %s:expire has made no progress for %v; 'syncsh timers' shows why", ledger, conversionStalled)
+			return fmt.Errorf("the timer %s:%s has made no progress for %v; 'syncsh timers' shows why", object, ledger.ExpireMethod, conversionStalled)
 		}
 		if time.Since(printed) >= migrationProgress {
-			if holds, _ := timers.Holds(ctx, c, []string{ledger}); len(holds) > 0 { // without the permission, the conversion stalls
-				return fmt.Errorf("%s is held, so it converts them only after 'syncsh timers retry %d'", ledger, holds[0].ID)
+			if holds, _ := timers.Holds(ctx, c, []string{object}); len(holds) > 0 { // without the permission, the conversion stalls
+				return fmt.Errorf("%s is held, so it converts them only after 'syncsh timers retry %d'", object, holds[0].ID)
 			}
-			fmt.Fprintf(w, "%s: converting its payments, %d left\n", ledger, left)
+			fmt.Fprintf(w, "%s: converting its payments, %d left\n", object, left)
 			printed = time.Now()
 		}
 		if !sleep.For(ctx, migrationPoll) {

@@ -1,17 +1,19 @@
 package scan
 
-// The built-in ledger converts the payments of its earlier versions in the background. Until that ends, its table
-// payments lacks those in its field unconverted, or has refunds in an older form, so a report on it would be wrong.
+// The built-in ledger converts the payments of its earlier versions in the background. Until that ends, a report on its
+// table payments would be wrong.
 
 import (
 	"bytes"
 	"fmt"
 
+	"github.com/syncsh/syncsh/internal/builtin/ledger"
+	"github.com/syncsh/syncsh/internal/builtin/stored"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 )
 
-var paymentsKey = codec.AppendString(nil, "payments")
+var paymentsKey = codec.AppendString(nil, ledger.Payments)
 
 // RequireComplete returns an error if a path is that of a ledger's payments, and those are being converted in the
 // cursor's version. For such a path, it selects and retains that version.
@@ -38,16 +40,7 @@ func (s Source) Unconverted(object string) (left int, converting bool, err error
 	})
 }
 
-// unconverted knows a ledger by its fields, so that it covers a copy of the script too.
-func unconverted(read func(command.PageQuery) (command.TablePage, error)) (left int, converting bool, err error) {
-	fields := map[string]command.TablePage{}
-	for _, name := range []string{"pages", "accounts", "unconverted", "unrevised"} {
-		fields[name], err = read(command.PageQuery{Path: command.Path{codec.AppendString(nil, name)}})
-		if err != nil || fields["pages"].Scalar != nil || fields["accounts"].Scalar != nil {
-			return 0, false, err
-		}
-	}
-	unrevised := codec.NewReader(fields["unrevised"].Scalar)
-	left = int(unrevised.Number()) + fields["unconverted"].Size
-	return left, unrevised.Err() == nil || fields["unconverted"].Scalar == nil, nil
+func unconverted(query func(command.PageQuery) (command.TablePage, error)) (left int, converting bool, err error) {
+	left, converting = ledger.Converting(stored.Query(query, &err))
+	return left, converting, err
 }

@@ -5,6 +5,7 @@ import (
 
 	lua "github.com/yuin/gopher-lua"
 
+	"github.com/syncsh/syncsh/internal/builtin/ledger"
 	"github.com/syncsh/syncsh/luafsm/state"
 )
 
@@ -50,12 +51,12 @@ func (r *Replay) measure() *repairSize {
 	return size
 }
 
-// addCorrections counts one call of correctMethod.
+// addCorrections counts one call of ledger.CorrectMethod.
 func (z *repairSize) addCorrections(c ledgerCorrection) {
 	for _, d := range c.payments {
-		for _, w := range []row{d.was, d.is} {
-			if w.exists() {
-				z.encoded += int64(len("key") + len("amount") + len(w.callerKey) + len(w.From) + len(w.To) + len(w.tag) + len(w.returns()))
+		for _, w := range []ledger.Row{d.was, d.is} {
+			if w.Exists() {
+				z.encoded += int64(w.CorrectionBytesMin())
 				z.decoded += correctionBytes
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/syncsh/syncsh/internal/builtin/ledger"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/luafsm"
@@ -74,7 +75,7 @@ func TestComparisonStopsWithoutMemory(t *testing.T) {
 
 // Corrections count like steps: their measured size is below their encoding, and they need memory.
 func TestCorrectionsAreMeasured(t *testing.T) {
-	wrong := row{entry: entry{Move: Move{Amount: 30, From: "ann", To: "shop"}, tag: "books"}, id: "order/1", callerKey: "order/1"}
+	wrong := ledger.Row{Entry: ledger.Entry{Move: ledger.Move{Amount: 30, From: "ann", To: "shop"}, Tag: "books"}, ID: "order/1", CallerKey: "order/1"}
 	right := wrong
 	right.Amount = 20
 	c := ledgerCorrection{payments: []*difference{{pair: pair{was: wrong, is: right}}}, holds: map[string]bool{"order/2": false}}

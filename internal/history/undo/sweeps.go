@@ -6,6 +6,7 @@ import (
 	lua "github.com/yuin/gopher-lua"
 
 	"github.com/syncsh/syncsh/internal/builtin"
+	"github.com/syncsh/syncsh/internal/builtin/ledger"
 	"github.com/syncsh/syncsh/internal/command"
 )
 
@@ -15,12 +16,8 @@ import (
 //
 // The same goes for the keys of a ledger, which promises only to keep them for at least their ttl.
 
-const (
-	// SweepMethod is the method to call on each of Plan.Sweeps.
-	SweepMethod = builtin.SweepMethod
-	// ExpireMethod is the method to call on each of Plan.Expiries.
-	ExpireMethod = "expire"
-)
+// SweepMethod is the method to call on each of Plan.Sweeps.
+const SweepMethod = builtin.SweepMethod
 
 // sweepOf describes how an object removes its expired keys. It returns nil unless that is a built-in kv that has ttls.
 func (r *Replay) sweepOf(object string) *builtin.Sweep {
@@ -32,7 +29,7 @@ func (r *Replay) sweepOf(object string) *builtin.Sweep {
 }
 
 func (r *Replay) isSweep(timer command.TimerSet) bool {
-	if timer.Method == ExpireMethod {
+	if timer.Method == ledger.ExpireMethod {
 		return r.IsLedger(timer.Object) && !r.keepsObject(timer.Object)
 	}
 	return timer.Method == SweepMethod && r.sweepOf(timer.Object) != nil
@@ -61,5 +58,5 @@ func (p *Plan) Sweeps() (objects []string) {
 
 // Expiries returns the ledgers that the plan changes, if their keys expire. Their timers may be too late, or missing.
 func (p *Plan) Expiries() []string {
-	return slices.DeleteFunc(p.Ledgers(), func(ledger string) bool { return !p.replay.HasMethod(ledger, ExpireMethod) })
+	return slices.DeleteFunc(p.Ledgers(), func(object string) bool { return !p.replay.HasMethod(object, ledger.ExpireMethod) })
 }
