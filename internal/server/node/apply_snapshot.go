@@ -20,7 +20,6 @@ import (
 // wait for all the rest. So the limits are handed out as the snapshot advances, and too high a rate slows calls evenly.
 // The log's part is in replica/budget.go. A snapshot's version also drops what has been written (PublishForDump), so
 // only a far higher rate reaches the limit of old versions. A copy for backups can't do that, since it may need a second attempt.
-// Below those limits, a dump gives way to the calls; see apply_snapshot_pause.go.
 
 const (
 	// dumpShare is the part of a snapshot's progress that is its dump. The rest is syncing and verifying the file.
@@ -43,13 +42,12 @@ type dump struct {
 	final    bool  // the version is released when Dump returns
 	began    time.Time
 
-	pauses   pauses
 	written  atomic.Int64
-	took     atomic.Int64  // the duration of Dump, without its pauses; 0 until that has succeeded
+	took     atomic.Int64  // the duration of Dump; 0 until that has succeeded
 	release  func()        // releases the version; it may be called repeatedly
 	released chan struct{} // closed by release
 
-	othersRetain int64 // what older versions retained at the start
+	othersRetain int64 // what older versions retained at the start; owned by the applier
 }
 
 // dumps has the state of the node's dumps, of which one runs at a time.
@@ -65,7 +63,6 @@ func (n *Node) beginDump(v *luafsm.Version, index raft.Index) *dump {
 		version: v, index: index, size: max(a.State().Usage.Bytes, 1), paced: n.hasColdData(), began: time.Now(),
 		released: make(chan struct{}), othersRetain: a.Retained(),
 	}
-	d.pauses.applier = &n.applier
 	d.expected = max(d.size*cmp.Or(n.dumps.perMille.Load(), 1000)/1000, 1)
 	d.release = sync.OnceFunc(func() {
 		d.version.Release()
@@ -89,13 +86,10 @@ func (l *loop) endDump(d *dump) {
 func (d *dump) Dump(w io.Writer) error {
 	d.written.Store(0)
 	d.took.Store(0)
-	if d.paced {
-		w = pausingWriter{w, d}
-	}
 	if err := d.version.Dump(countingWriter{w, &d.written}); err != nil {
 		return err
 	}
-	d.took.Store(max(int64(d.worked()), 1))
+	d.took.Store(max(int64(time.Since(d.began)), 1))
 	return nil
 }
 
@@ -126,7 +120,7 @@ func (d *dump) progress() float64 {
 	if took == 0 {
 		return dumpShare * belowOne(float64(d.written.Load())/float64(d.expected))
 	}
-	finishing := d.worked() - took
+	finishing := time.Since(d.began) - took
 	return dumpShare + (1-dumpShare)*belowOne(float64(finishing)/(float64(took)*finishPerDump))
 }
 
@@ -167,23 +161,13 @@ func (e effects) WriteSnapshot(v *luafsm.Version, meta raft.SnapshotMeta) {
 	})
 }
 
-// paceLog tells the replica on every tick how far the snapshot is, and the snapshot whether it may pause.
+// paceLog tells the replica on every tick how far the snapshot is.
 func (l *loop) paceLog() {
-	d := l.dumps.current.Load()
-	if d == nil {
-		l.replica.PaceLog(l.hasColdData(), 0)
-		return
+	progress := 0.0
+	if d := l.dumps.current.Load(); d != nil {
+		progress = d.progress()
 	}
-	l.replica.PaceLog(l.hasColdData(), d.progress())
-	d.pauses.allowed.Store(d.paced && l.affordsPauses(d))
-}
-
-// versionsEarned returns the part of the limit of old versions that was taken when d began, and how much more d's
-// progress has earned.
-func (d *dump) versionsEarned(limit int64) (base, earned int64) {
-	base = min(d.othersRetain, limit/2)
-	share := versionsAtOnce + (versionsInAll-versionsAtOnce)*d.versionProgress()
-	return base, int64(float64(limit-base) * share)
+	l.replica.PaceLog(l.hasColdData(), progress)
 }
 
 // paceVersions precedes each entry. It makes the applier wait while old versions retain more than the progress of a
@@ -191,10 +175,10 @@ func (d *dump) versionsEarned(limit int64) (base, earned int64) {
 func (n *Node) paceVersions(a *replica.Applier) {
 	d := n.pins.dump
 	for d != nil && d.paced && n.pins.snapshotting() {
-		base, earned := d.versionsEarned(n.holders.versions.Limit())
-		retained := a.Retained()
-		n.holders.versions.Store(retained) // see affordsPauses
-		if retained <= base+earned {
+		limit := n.holders.versions.Limit()
+		base := min(d.othersRetain, limit/2)
+		share := versionsAtOnce + (versionsInAll-versionsAtOnce)*d.versionProgress()
+		if a.Retained() <= base+int64(float64(limit-base)*share) {
 			return
 		}
 		if d.othersRetain > base && n.pins.evictOldest(d.index) { // it would leave too little to hand out

@@ -66,25 +66,6 @@ func TestLogPace(t *testing.T) {
 	}
 }
 
-// LogUsage compares the log's growth with what a snapshot has earned. A member that is short of memory has none to spare.
-func TestLogUsage(t *testing.T) {
-	d := newSnapshotLeader(t, Config{})
-	d.r.logPace.begin(d.r.ownLogBytes())
-	if got := d.r.LogUsage(); got != 0 {
-		t.Errorf("the usage is %v at the start", got)
-	}
-	d.call()
-	early := d.r.LogUsage()
-	d.r.PaceLog(true, 0.5)
-	if later := d.r.LogUsage(); later <= 0 || later >= early {
-		t.Errorf("the usage is %v after a call, and %v after some progress", early, later)
-	}
-	d.r.SetCrowded(true)
-	if got := d.r.LogUsage(); got < 1 {
-		t.Errorf("the usage is %v with crowded memory", got)
-	}
-}
-
 // A member without a disk keeps its snapshot in memory, and drops that snapshot to make room for
 // one that it is receiving. If the member becomes the leader before the transfer completes, it must
 // take a new snapshot, so that it has one to send to its followers.
