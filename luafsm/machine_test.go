@@ -25,7 +25,7 @@ type rig struct {
 
 var (
 	packed  = flag.Bool("packed", false, "make the machines of the tests pack all that they can")
-	spilled = flag.Bool("spilled", false, "like -packed, and make them spill all that they can")
+	spilled = flag.Bool("spilled", false, "like -packed, and make them spill all that they can and scout each entry")
 )
 
 // sharedMemo spares the tests from compiling the same scripts again and again.
@@ -76,6 +76,9 @@ func batch(clock int64, seed uint64, cmds ...[]byte) []byte {
 func (r *rig) apply(cmds ...[]byte) []command.Result {
 	r.t.Helper()
 	e := raft.Entry{Index: r.m.Index() + raft.Index(len(cmds)), Span: uint32(len(cmds)), Kind: raft.EntryBatch, Data: batch(r.clock, r.seed, cmds...)}
+	if *spilled {
+		r.m.Scout([]raft.Entry{e})
+	}
 	var res Results
 	r.m.Apply(e, &res)
 	if res.Len() != len(cmds) {

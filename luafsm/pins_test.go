@@ -121,6 +121,10 @@ function T.replicated:fail(n) error(n .. long) end`
 			r.mustApply(command.AppendCall(nil, 0, 0, "t", method, args(n)))
 			r.tick()
 		}
+		if *spilled { // the dead pages are in the heap too, until their finalizers have run
+			runtime.GC()
+			runtime.GC()
+		}
 		if uncounted := liveHeapBytes() - start - int(r.m.Size()); uncounted > 2<<20 {
 			t.Errorf("%s: %d bytes are held beyond the state's size", method, uncounted)
 		}
