@@ -480,6 +480,7 @@ func (m *member) Work(works []replica.Work, done *replica.Done) int {
 		w := &works[i]
 		before := m.Applier.State()
 		isHousekeeping := m.uploader != nil && w.Kind == replica.WorkApply && m.Applier.IsHousekeeping(w.Entry)
+		m.scout(works[i:])
 		m.Applier.Do(w, done)
 		if m.uploader != nil {
 			m.uploader.applied(w, isHousekeeping)
