@@ -23,13 +23,14 @@ import (
 
 var (
 	largeSpilledMiB  = flag.Int("spilled.mib", 256, "the MiB of each node in TestLargeSpilled")
+	spilledPercent   = flag.Int("spilled.percent", 200, "the size of the state in TestLargeSpilled, in percent of a node's memory")
+	spilledRate      = flag.Int("spilled.rate", 2000, "the updates per second in TestLargeSpilled")
 	spilledOnlyWaits = flag.Bool("spilled.waits", false, "leave out the steps of TestLargeSpilled that follow the measured waits")
 )
 
 const (
-	spilledCallPeriod = time.Second / 2000
-	spilledFiles      = 1000
-	spilledFileBytes  = 1000
+	spilledFiles     = 1000
+	spilledFileBytes = 1000
 	// The leader may sleep spilledSleepsMax times for each of spilledQueuedCalls calls that arrive at once.
 	spilledQueuedCalls = 4000
 	spilledSleepsMax   = 0.7
@@ -42,7 +43,8 @@ const (
 func TestLargeSpilled(t *testing.T) {
 	r := startLargeRun(t, *largeSpilledMiB)
 	r.files, r.fileBytes = spilledFiles, spilledFileBytes
-	r.RaiseQuota(r.admin, int64(*largeSpilledMiB)<<21)
+	quota := int64(*largeSpilledMiB**spilledPercent/100) << 20
+	r.RaiseQuota(r.admin, quota)
 	for range r.files {
 		nodetest.NoError(t, r.put(r.admin))
 	}
@@ -52,8 +54,8 @@ func TestLargeSpilled(t *testing.T) {
 	s := r.AwaitHealthy(3)
 	fmt.Printf("on nodes of %d MiB, %d records have %d MiB of a quota of %d, and a snapshot %d\n",
 		*largeSpilledMiB, r.records, s.State.Bytes>>20, s.State.Quota>>20, s.Nodes[0].SnapshotBytes>>20)
-	if s.State.Bytes>>20 < int64(*largeSpilledMiB)*19/10 {
-		t.Fatal("the state is not twice the memory")
+	if s.State.Bytes < quota*19/20 {
+		t.Fatal("the state has not filled the quota")
 	}
 
 	stopEvicting := r.evictPageCache()
@@ -120,7 +122,7 @@ func (r *largeRun) creditAtRate() (stop func()) {
 	ctx, cancel := context.WithCancel(r.T.Context())
 	var calls sync.WaitGroup
 	calls.Go(func() {
-		for due := time.Now(); ctx.Err() == nil; due = due.Add(spilledCallPeriod) {
+		for due := time.Now(); ctx.Err() == nil; due = due.Add(time.Second / time.Duration(*spilledRate)) {
 			time.Sleep(time.Until(due))
 			calls.Go(func() {
 				if err := r.creditAtRandom(); err != nil && ctx.Err() == nil {
