@@ -42,9 +42,11 @@ const (
 // only printed, for make bench ONLY=spilled.
 func TestLargeSpilled(t *testing.T) {
 	r := startLargeRun(t, *largeSpilledMiB)
-	r.files, r.fileBytes = spilledFiles, spilledFileBytes
+	r.files = spilledFiles
 	quota := int64(*largeSpilledMiB**spilledPercent/100) << 20
 	r.RaiseQuota(r.admin, quota)
+	r.outgrowKeptLog()
+	r.fileBytes = spilledFileBytes
 	for range r.files {
 		nodetest.NoError(t, r.put(r.admin))
 	}
@@ -95,6 +97,15 @@ func TestLargeSpilled(t *testing.T) {
 		if peak := p.PeakMiB(t); peak > *largeSpilledMiB {
 			t.Errorf("%s has a peak of %d MiB, want at most %d", p.Name, peak, *largeSpilledMiB)
 		}
+	}
+}
+
+// outgrowKeptLog writes more than the log keeps after a snapshot, so that a new node needs a transfer however short the
+// run is. Later files overwrite these.
+func (r *largeRun) outgrowKeptLog() {
+	r.fileBytes = largeFileBytes
+	for range *largeSpilledMiB << 20 / 64 / largeFileBytes {
+		nodetest.NoError(r.T, r.put(r.admin))
 	}
 }
 
