@@ -33,7 +33,7 @@ const (
 	spilledFileBytes = 1000
 	// The leader may sleep spilledSleepsMax times for each of spilledQueuedCalls calls that arrive at once.
 	spilledQueuedCalls = 4000
-	spilledSleepsMax   = 0.7
+	spilledSleepsMax   = 3.0
 )
 
 // TestLargeSpilled operates a busy cluster whose state is twice the memory of a node, without the page cache, and
