@@ -389,15 +389,23 @@ type Alarm = wire.Alarm
 //		PinnedBytes int64
 //		// Indexes are the largest indexes, in descending order of size. Bytes includes them, but Objects does not.
 //		Indexes []IndexUsage
+//		// Builds are the objects for which a deploy is building indexes or converting tables. Bytes includes what it has built.
+//		Builds []Build
 //		// WriteLimit is the memory that a call may now hold for its changes, or 0 if there is no limit.
 //		WriteLimit int64
-//		// Prototypes has the prototype of each object in Objects and Indexes, by which permissions may cover it.
+//		// Prototypes has the prototype of each object in those lists, by which permissions may cover it.
 //		Prototypes map[string]string
 //	}
 //
 //	type ObjectUsage struct {
 //		Name  string
 //		Bytes int64
+//	}
+//
+//	type Build struct {
+//		Object   string
+//		Converts bool
+//		Percent  int64 // 100 once the build waits for the deploy to be repeated
 //	}
 //
 //	type IndexUsage struct {

@@ -2,7 +2,7 @@ package wire
 
 import "slices"
 
-// UsageObjectsMax is the maximum number of objects in a Usage, and also of indexes.
+// UsageObjectsMax is the maximum number of objects in a Usage, and also of indexes and of builds.
 const UsageObjectsMax = 100
 
 // Usage is the size of the replicated state. All nodes count its bytes in the same way.
@@ -20,9 +20,11 @@ type Usage struct {
 	PinnedBytes int64 `msgpack:"pinned_bytes,omitempty" json:"pinned_bytes,omitempty"`
 	// Indexes are the largest indexes, in descending order of size. Bytes includes them, but Objects does not.
 	Indexes []IndexUsage `msgpack:"indexes,omitempty" json:"indexes,omitempty"`
+	// Builds are the objects for which a deploy is building indexes or converting tables. Bytes includes what it has built.
+	Builds []Build `msgpack:"builds,omitempty" json:"builds,omitempty"`
 	// WriteLimit is the memory that a call may now hold for its changes, or 0 if there is no limit.
 	WriteLimit int64 `msgpack:"write_limit,omitempty" json:"write_limit,omitempty"`
-	// Prototypes has the prototype of each object in Objects and Indexes, by which permissions may cover it.
+	// Prototypes has the prototype of each object in those lists, by which permissions may cover it.
 	Prototypes map[string]string `msgpack:"prototypes,omitempty" json:"-"`
 }
 
@@ -45,6 +47,13 @@ type IndexUsage struct {
 	Bytes   int64  `msgpack:"bytes" json:"bytes"`
 }
 
+// Build is the progress of a deploy that waits for the new indexes, or the converted tables, of an object and its instances.
+type Build struct {
+	Object   string `msgpack:"object" json:"object"`
+	Converts bool   `msgpack:"converts" json:"converts"`
+	Percent  int64  `msgpack:"percent" json:"percent"` // 100 once the build waits for the deploy to be repeated
+}
+
 // ObjectUsage is the size of one object's state.
 type ObjectUsage struct {
 	Name  string `msgpack:"name" json:"name"`
@@ -60,6 +69,7 @@ func VisibleUsage(u *Usage, visible func(object, prototype string) bool) *Usage 
 	limited := *u
 	limited.Objects = slices.DeleteFunc(slices.Clone(u.Objects), func(o ObjectUsage) bool { return !visible(o.Name, u.Prototypes[o.Name]) })
 	limited.Indexes = slices.DeleteFunc(slices.Clone(u.Indexes), func(ix IndexUsage) bool { return !visible(ix.Object, u.Prototypes[ix.Object]) })
+	limited.Builds = slices.DeleteFunc(slices.Clone(u.Builds), func(b Build) bool { return !visible(b.Object, u.Prototypes[b.Object]) })
 	limited.Prototypes = nil
 	return &limited
 }

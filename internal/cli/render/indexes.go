@@ -11,6 +11,21 @@ import (
 // indexesShown is the number of indexes that a status lists, except in JSON.
 const indexesShown = 20
 
+// writeBuilds writes a line for each object that a deploy is waiting for.
+func writeBuilds(w io.Writer, builds []wire.Build) {
+	for _, b := range builds {
+		work := "building indexes"
+		if b.Converts {
+			work = "converting rows"
+		}
+		waiting := ""
+		if b.Percent == 100 {
+			waiting = "; the deploy must be repeated within a minute"
+		}
+		fmt.Fprintf(w, "%s of %s for a deploy: %d %%%s\n", work, b.Object, b.Percent, waiting)
+	}
+}
+
 // writeIndexes lists the largest indexes. One with rows but no entries names a field that no row has.
 func writeIndexes(w io.Writer, indexes []wire.IndexUsage) {
 	if len(indexes) == 0 {
