@@ -584,4 +584,9 @@ function T.replicated:run() self.taken[1], self.deadlines[1] = table.remove(self
 		without: "script",
 	},
 	"quirkNoCorrections": {test: "TestCorrectingUndoIsAChunkInVersion17"},
+	"quirkNoConversions": {
+		script:  `local T = object("t", {convert = {}}) function T.replicated:run() return "ran" end`,
+		with:    "script: t.lua:1: object t: unknown option 'convert'",
+		without: "ran",
+	},
 }

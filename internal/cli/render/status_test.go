@@ -73,8 +73,23 @@ func TestStatusShowsColdData(t *testing.T) {
 func TestStatusShowsBackupsBeforeIndexes(t *testing.T) {
 	var b bytes.Buffer
 	state := &client.Usage{Indexes: []wire.IndexUsage{{Name: "by_day", Object: "shop", Table: "orders"}}}
+	state.Builds = []wire.Build{{Object: "shop"}}
 	WriteStatus(&b, &client.Status{Cluster: "c", State: state, Backup: &client.BackupStatus{Log: &client.BackupLogStatus{}}})
 	if _, after, _ := strings.Cut(b.String(), "backup log:"); !strings.Contains(after, "by_day") {
 		t.Errorf("the indexes don't follow the backups:\n%s", b.String())
+	}
+}
+
+func TestStatusListsIndexesOnlyDuringBuilds(t *testing.T) {
+	for want, builds := range map[string][]wire.Build{
+		"": nil,
+		"converting rows of shop for a deploy: 43 %\nINDEX": {{Object: "shop", Converts: true, Percent: 43}},
+		"building indexes of shop for a deploy: 100 %; the": {{Object: "shop", Percent: 100}},
+	} {
+		var b bytes.Buffer
+		WriteStatus(&b, &client.Status{Cluster: "c", State: &client.Usage{Builds: builds, Indexes: []wire.IndexUsage{{Name: "by_day"}}}})
+		if got := b.String(); !strings.Contains(got, want) || strings.Contains(got, "by_day") != (builds != nil) {
+			t.Errorf("with the builds %v, the status is:\n%s", builds, got)
+		}
 	}
 }
