@@ -23,6 +23,7 @@ const (
 	ackSurvives      check = "acknowledged calls survive"
 	exactlyOnce      check = "exactly once"
 	indexesRight     check = "an index answers as a scan does"
+	rowsConverted    check = "a conversion changes each row once, and loses no write"
 	deadlinesFire    check = "each deadline fires once"
 	holdsLast        check = "nothing that is held fires before its retry"
 	loadsWhole       check = "a load brings its timers, at a higher index"

@@ -45,12 +45,14 @@ const (
 	opRetry                          // retry all timers
 	opPoke                           // guest:poke()
 	opGuestFired                     // guest:fired()
+	opConvert                        // deploy prices.lua
+	opReprice                        // prices:change()
 )
 
 func (k opKind) String() string {
 	return [...]string{"?", "counter:inc", "ledger:add", "counter:get", "ledger:get", "ledger:count", "deploy", "snapshot", "transfer", "member", "open",
 		"ledger:later", "ledger:revision", "ledger:rings", "setting", "user", "load", "guest:rings", "reindex", "catalog:shuffle",
-		"deploy alarms", "alarms:set", "alarms:audit", "retry all", "guest:poke", "guest:fired"}[k]
+		"deploy alarms", "alarms:set", "alarms:audit", "retry all", "guest:poke", "guest:fired", "convert", "prices:change"}[k]
 }
 
 func (k opKind) writes() bool { return k == opInc || k == opAdd || k == opLater }
@@ -247,7 +249,7 @@ func (o *op) request(timeoutMs uint32) wire.Request {
 		counter, _ := scripts.Get("counter.lua")
 		req.Op = wire.OpDeploy
 		req.Payload = command.AppendDeploy(nil, 0, o.id, []command.Script{counter, {Name: "ledger.lua", Source: o.by.w.ledgerOf(o.revision)}})
-	case o.kind == opReindex, o.kind == opDeployAlarms:
+	case o.kind == opReindex, o.kind == opDeployAlarms, o.kind == opConvert:
 		req.Op = wire.OpDeploy
 	case o.kind == opSnapshot:
 		req.Op = wire.OpSnapshot

@@ -349,6 +349,10 @@ func (h *history) answered(o *op, res command.Result) outcome {
 		h.catalogAnswered(o, res)
 		return unknown
 	}
+	if o.kind == opConvert || o.kind == opReprice {
+		h.pricesAnswered(o, res)
+		return unknown
+	}
 	if o.kind == opDeployAlarms || o.kind == opSetAlarms || o.kind == opAudit {
 		return h.alarmsAnswered(o, res)
 	}

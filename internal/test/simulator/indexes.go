@@ -46,7 +46,7 @@ func (w *world) scheduleIndexes() {
 	})
 }
 
-// namesNoOp reports whether a command is one of those above, or of deadlines.go or holds.go. The model ignores them.
+// namesNoOp reports whether a command is one of those above, or of conversions.go, deadlines.go or holds.go. The model ignores them.
 func namesNoOp(c command.Head) bool {
 	return (c.Kind == command.Call || c.Kind == command.Deploy) && !c.In && c.Serial == 0
 }

@@ -53,6 +53,9 @@ func (w *world) nemesis() {
 	if w.hasIndexes() {
 		w.scheduleIndexes()
 	}
+	if w.hasConversions() {
+		w.scheduleConversions()
+	}
 	if w.hasDeadlines() {
 		w.scheduleDeadlines()
 	}

@@ -36,6 +36,7 @@ type stats struct {
 	RemovedUsers     int `done:"users removed"`
 	Loads            int `done:"loads committed"`
 	WaitingDeploys   int `done:"deploys that had to wait for their indexes"`
+	Conversions      int `done:"deploys that switched to a converted table"`
 	Duplicates       int `done:"calls and deploys that a unique index refused"`
 	Deadlines        int `done:"deadlines of rows fired and checked"`
 	HeldReads        int `done:"reads of a loaded object that was held"`
