@@ -9,7 +9,7 @@ import (
 	"github.com/syncsh/syncsh/internal/test/effort"
 )
 
-// conversionSpec follows the three stages of docs/MIGRATIONS.md.
+// conversionSpec follows the three stages of examples/batches/README.md.
 const conversionSpec = `
 local ROWS = 10001 -- the last batch has one row
 
@@ -51,11 +51,11 @@ function Filler.replicated:fill(rows)
 end
 `
 
-// The manual's conversion in batches loses no row and no call if the leader dies midway. Its last deploy is refused
+// The example's conversion in batches loses no row and no call if the leader dies midway. Its last deploy is refused
 // until then.
 func TestDocsConversionSurvivesFailover(t *testing.T) {
 	effort.Long(t)
-	page, err := os.ReadFile("../../../docs/MIGRATIONS.md")
+	page, err := os.ReadFile("../../../examples/batches/README.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,10 +12,10 @@ import (
 	"github.com/syncsh/syncsh/internal/test/nodetest"
 )
 
-// A mistake deletes the rows of several batches, and the table is then converted as docs/MIGRATIONS.md shows. The timer
+// A mistake deletes the rows of several batches, and the table is then converted as examples/batches/README.md shows. The timer
 // stops by itself. An undo still brings the rows back, in the new shape, and keeps the later calls.
-func TestMigrationsPageUndoAcrossConversion(t *testing.T) {
-	page := nodetest.MustReadFile(t, "../../../../docs/MIGRATIONS.md")
+func TestBatchesExampleUndoAcrossConversion(t *testing.T) {
+	page := nodetest.MustReadFile(t, "../../../../examples/batches/README.md")
 	stages := regexp.MustCompile("(?s)```lua\n(-- wallets.lua\n.*?)```").FindAllStringSubmatch(page, -1)
 	if len(stages) != 3 {
 		t.Fatalf("the page has %d versions of wallets.lua, want 3", len(stages))
@@ -48,8 +48,8 @@ func TestMigrationsPageUndoAcrossConversion(t *testing.T) {
 
 // The page's timer for string keys converts every row. An undo then brings deleted rows back, unless they would need
 // another batch.
-func TestMigrationsPageStringKeys(t *testing.T) {
-	_, section, _ := strings.Cut(nodetest.MustReadFile(t, "../../../../docs/MIGRATIONS.md"), "### Keys that are not integers")
+func TestBatchesExampleStringKeys(t *testing.T) {
+	_, section, _ := strings.Cut(nodetest.MustReadFile(t, "../../../../examples/batches/README.md"), "## Keys that are not integers")
 	_, convert, _ := strings.Cut(section, "```lua\n")
 	convert, _, _ = strings.Cut(convert, "```")
 	c := nodetest.NewCluster(t, 1)

@@ -61,11 +61,17 @@ func TestDebuggingPage(t *testing.T) {
 	runWithOneNode(t, "docs/DEBUGGING.md", 7)
 }
 
-// TestMigrationsPage finds a mistake in three ways, and repairs it with undo and with load. It then converts a table in batches.
+// TestMigrationsPage finds a mistake in three ways, and repairs it with undo.
 func TestMigrationsPage(t *testing.T) {
 	requireJQ(t)
 	t.Parallel()
-	runWithOneNode(t, "docs/MIGRATIONS.md", 18)
+	runWithOneNode(t, "docs/MIGRATIONS.md", 15)
+}
+
+// TestMigrationsReference deploys the example of a stepwise migration.
+func TestMigrationsReference(t *testing.T) {
+	t.Parallel()
+	runWithOneNode(t, "docs/reference/MIGRATIONS.md", 2)
 }
 
 // TestUndoPage undoes a chunk and a payment, and keeps a later call.
