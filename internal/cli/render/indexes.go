@@ -20,7 +20,7 @@ func writeBuilds(w io.Writer, builds []wire.Build) {
 		}
 		waiting := ""
 		if b.Percent == 100 {
-			waiting = "; the deploy must be repeated within a minute"
+			waiting = "; the deploy has yet to switch"
 		}
 		fmt.Fprintf(w, "%s of %s for a deploy: %d %%%s\n", work, b.Object, b.Percent, waiting)
 	}
