@@ -64,27 +64,36 @@ type packedStress struct {
 	rows, credits int
 }
 
-// runPackedPhase fills a node of its own with records, far beyond what its memory would hold unpacked.
-func runPackedPhase(t *testing.T) {
-	s := &packedStress{memoryStress: &memoryStress{Cluster: &nodetest.Cluster{T: t, Dir: t.TempDir()}}}
+// newPackedStress starts a node, and deploys the accounts from the returned file. The caller must call stop.
+func newPackedStress(t *testing.T) (s *packedStress, node *nodetest.Member, script string) {
+	s = &packedStress{memoryStress: &memoryStress{Cluster: &nodetest.Cluster{T: t, Dir: t.TempDir()}}}
 	s.ctx, s.cancel = context.WithCancelCause(t.Context())
-	defer s.cancel(nil)
 	s.CLI = s.limitedBinary(packedMemoryCap)
-	node := s.Add(wiretest.Addrs(t, 1)[0], "--expect", "1", "--history", "1GB")
+	node = s.Add(wiretest.Addrs(t, 1)[0], "--expect", "1", "--history", "1GB")
 	node.Binary = s.CLI
 	s.Env = []string{"SYNCSH_CONNECT=" + node.Addr, "SYNCSH_TIMEOUT=" + wiretest.Patience.String()}
 	s.supervise(node)
 	node.MustStart(t)
-	defer node.Kill()
 	s.awaitQuota(packedMemoryCap / 4)
 	s.cl = s.Dial(s.ctx)
-	defer s.cl.Close()
-	script := filepath.Join(s.Dir, "accounts.lua")
+	script = filepath.Join(s.Dir, "accounts.lua")
 	if err := os.WriteFile(script, []byte(nodetest.AccountsScript), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	s.Syncsh("deploy", script)
+	return s, node, script
+}
 
+func (s *packedStress) stop(node *nodetest.Member) {
+	s.cl.Close()
+	node.Kill()
+	s.cancel(nil)
+}
+
+// runPackedPhase fills a node of its own with records, far beyond what its memory would hold unpacked.
+func runPackedPhase(t *testing.T) {
+	s, node, script := newPackedStress(t)
+	defer s.stop(node)
 	s.fillTo(60)
 	if lines, complaint := s.exportDuringUpdates(100_000); lines != s.rows {
 		t.Errorf("at 60 %% of the quota, the export has %d of %d rows: %s", lines, s.rows, complaint)

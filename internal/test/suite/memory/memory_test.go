@@ -258,10 +258,12 @@ func TestMemory(t *testing.T) {
 			skipped = append(skipped, name)
 		}
 	}
-	// These three have a node of their own, and run before the cluster starts.
+	// These have a node of their own, and run before the cluster starts.
 	add("all_failed", func() { runTimerPhase(t, (*timerStress).withFailedTimers) })
 	add("all_pending", func() { runTimerPhase(t, (*timerStress).withPendingTimers) })
 	add("packed_commands", func() { runPackedPhase(t) })
+	add("convert_fits", func() { runConversionPhase(t, (*packedStress).convertLargestTable) })
+	add("convert_refused", func() { runConversionPhase(t, (*packedStress).convertOversizedTable) })
 	phase := func(name string, run func()) {
 		add(name, func() {
 			if s == nil {
