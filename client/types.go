@@ -402,12 +402,6 @@ type Alarm = wire.Alarm
 //		Bytes int64
 //	}
 //
-//	type Build struct {
-//		Object   string
-//		Converts bool
-//		Percent  int64 // 100 once the build waits for the deploy to be repeated
-//	}
-//
 //	type IndexUsage struct {
 //		Object  string
 //		Name    string
@@ -415,6 +409,12 @@ type Alarm = wire.Alarm
 //		Entries int64
 //		Rows    int64 // of the table, including those that have no entry
 //		Bytes   int64
+//	}
+//
+//	type Build struct {
+//		Object   string
+//		Converts bool
+//		Percent  int64 // 100 once the build waits for the deploy to be repeated
 //	}
 type Usage = wire.Usage
 
