@@ -26,5 +26,7 @@ func (m *member) scout(works []replica.Work) {
 			entries = append(entries, w.Entry)
 		}
 	}
-	m.Applier.Scout(entries)
+	if m.Applier.Scout(entries) {
+		m.w.stats.Scoutings++
+	}
 }

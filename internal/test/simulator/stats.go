@@ -50,6 +50,7 @@ type stats struct {
 	ForwardReplies   int `done:"forwarded requests answered"`
 	Snapshots        int `done:"snapshots written"`
 	CompactionSteps  int `done:"steps of compactions of the state"`
+	Scoutings        int `done:"times that scouts found cold pages"`
 	FailedSnapshots  int `done:"snapshots that failed"`
 	Installs         int `done:"snapshots installed"`
 	FailedInstalls   int `done:"snapshots that could not be installed"`
