@@ -39,8 +39,8 @@ function O:migrate() self.a = 2 end`}})
 		t.Error("an ordinary dry run has no preview")
 	}
 	r.m.AtOnce(func() {
-		if trial := r.m.Try(deploy, r.clock, true); len(trial.Preview) > 0 || len(trial.Forgotten) != 1 {
-			t.Errorf("got the preview %q and the forgotten fields %q, want only o.b", trial.Preview, trial.Forgotten)
+		if trial := r.m.Try(deploy, r.clock, true); len(trial.Preview) > 0 || len(trial.Omissions) != 1 {
+			t.Errorf("got the preview %q and the forgotten fields %v, want only o.b", trial.Preview, trial.Omissions)
 		}
 	})
 }

@@ -88,7 +88,7 @@ func TestTimersWaitForTheirMethod(t *testing.T) {
 		r.call("jobs", "allow")
 		r.call("jobs", "arm", "a", failedTimersMax+5)
 		r.call("jobs", "arm", "b")
-		if got := r.tryDeploy("jobs.lua", without); !strings.HasPrefix(got, "warning: jobs.lua:1:1: this deploy removes jobs:run, which has pending timers (1006)") {
+		if got := r.dryReport(command.Script{Name: "jobs.lua", Source: without}); !strings.HasPrefix(got, "warning: jobs.lua:1:1: this deploy removes jobs:run, which has pending timers (1006)") {
 			t.Errorf("%s: %s", name, got)
 		}
 		r.cmd(command.AppendDeploy(nil, 0, 0, []command.Script{{Name: "jobs.lua", Source: without}}))
@@ -107,7 +107,7 @@ func TestDryRunCountsWaitingTimers(t *testing.T) {
 	r := newRig(t)
 	expect := func(source, want string) {
 		t.Helper()
-		if got := r.tryDeploy("jobs.lua", source); !strings.HasPrefix(got, want) || (want == "" && strings.Contains(got, "warning")) {
+		if got := r.dryReport(command.Script{Name: "jobs.lua", Source: source}); !strings.HasPrefix(got, want) || (want == "" && strings.Contains(got, "warning")) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

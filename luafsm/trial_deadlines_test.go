@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/diag"
 )
 
 func TestDeployCountsOverdueRows(t *testing.T) {
@@ -56,7 +57,7 @@ func (r *rig) reportOnCopy(s command.Script) string {
 	if err != nil || refusal != nil {
 		r.t.Fatal(err, refusal)
 	}
-	return strings.Join(lines, "\n")
+	return strings.Join(append(diag.Lines(trial.Risks), lines...), "\n")
 }
 
 func TestDeployCountsRowsAfterItsMigration(t *testing.T) {

@@ -1,26 +1,10 @@
 package luafsm
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/syncsh/syncsh/luafsm/state"
 )
-
-// A timerGap is a method for which init sets a timer, whereas an existing object has none.
-type timerGap struct {
-	definition, method string
-	object             string // the first that lacks it
-	migrated           bool   // see gap
-}
-
-func (g timerGap) text() string {
-	advice := "raise the version, and set it in migrate"
-	if g.migrated {
-		advice = "set it in migrate"
-	}
-	return fmt.Sprintf("init sets a timer for %s:%s, but the existing object has none; %s", g.object, g.method, advice)
-}
 
 // timersSince returns the sorted methods of an object's pending timers whose ids are above the given one.
 func (m *Machine) timersSince(id int64, object string) (methods []string) {
@@ -46,7 +30,7 @@ func (m *Machine) findTimerGaps(f *gapFinder, objects []*object, newInit InitFie
 				delete(lacking, timerCall{o.name, textOf(t, nil, "method")})
 			}
 			f.left--
-			return len(lacking) > 0 && f.left > 0
+			return len(lacking) > 0 && f.left > 0 && m.prog.x.mayRead(previewEntriesMax-f.left)
 		})
 	}
 	if f.left <= 0 { // the others may be among the rest
@@ -57,7 +41,7 @@ func (m *Machine) findTimerGaps(f *gapFinder, objects []*object, newInit InitFie
 		for _, method := range newInit[o.class].timers {
 			if kind := (timerCall{m.prog.class(o).name, method}); lacking[timerCall{o.name, method}] && !reported[kind] {
 				reported[kind] = true
-				f.timers = append(f.timers, timerGap{o.class, method, o.name, f.migrates(o)})
+				f.effects = append(f.effects, m.prog.class(o).omission(OmittedTimer, o.name+":"+method, f.migrates(o), method))
 			}
 		}
 	}

@@ -36,6 +36,7 @@ func (p Policy) Unknown() (list []Diagnostic) {
 
 func unknownCode(code Code) (d Diagnostic, unknown bool) {
 	switch level := code.Level(); {
+	case slices.Contains(retired, code):
 	case level == "":
 		return New(UnknownCode, "there is no diagnostic %s to ignore", stable.Quote(fmt.Sprintf("%.64s", code))), true
 	case code == InvalidScript:

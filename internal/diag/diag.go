@@ -9,6 +9,7 @@
 package diag
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"strconv"
@@ -119,6 +120,19 @@ func (d Diagnostic) suffix() string {
 		return ""
 	}
 	return " [" + string(d.Code) + "]"
+}
+
+// Lines returns the String of each diagnostic.
+func Lines(list []Diagnostic) (lines []string) {
+	for _, d := range list {
+		lines = append(lines, d.String())
+	}
+	return lines
+}
+
+// Compare orders diagnostics by their position, and then by their text.
+func Compare(a, b Diagnostic) int {
+	return cmp.Or(cmp.Compare(a.File, b.File), cmp.Compare(a.Line, b.Line), cmp.Compare(a.Col, b.Col), cmp.Compare(a.Text, b.Text))
 }
 
 // Messages returns the Message of each diagnostic.

@@ -19,8 +19,6 @@ func TestIdleRules(t *testing.T) {
 	for _, c := range []struct{ source, want, advised string }{
 		{plain + "---@param cents integer > 0" + spend, "not '> 0'", plain + "---@param cents integer # > 0" + spend},
 		{plain + "---@param cents integer>=1" + spend, "not '>=1'", ""},
-		{plain + "---@param cents? number (0..1)" + spend, "not '(0..1)'", ""},
-		{plain + "---@param cents integer [1, 5]" + spend, "only the type", ""},
 		{plain + "---@param cents string ~= ''" + spend, "only the type", ""},
 		{"---@alias Cents integer > 0\n\n" + plain + "---@param cents Cents" + spend, "@alias", ""},
 		{"---@class Row\n---@field n integer < 9\n\n" + class + "---@field rows Row[]\n" + typed, "not '< 9'", ""},
@@ -32,6 +30,9 @@ func TestIdleRules(t *testing.T) {
 		{firing + "function Shop:init() self.cart = {} end", "the table carts", firing + "function Shop:init() self.carts = {} end"},
 
 		{plain + "---@param cents integer at least 1, so > 0" + spend, "", ""},
+		{plain + "---@param cents integer 1..5" + spend, "", ""},
+		{plain + "---@param cents? number (0..1)" + spend, "", ""},
+		{plain + "---@param cents integer[] [3, 4] for example" + spend, "", ""},
 		{plain + "---@param cents integer 0 for none" + spend, "", ""},
 		{plain + "---@param cents integer -- > 0" + spend, "", ""},
 		{plain + "---@param n integer > 0\nlocal function helper(n) end", "", ""},

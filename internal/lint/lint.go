@@ -156,6 +156,7 @@ type checker struct {
 	looked   map[string]bool    // unavailable names that the script has tested for, keyed by their hint
 	// blockMethods has the methods that the innermost block has defined so far.
 	blockMethods map[methodOf]bool
+	reader       *fieldReader // nil except within readFields
 }
 
 func newChecker(src *luafsm.Source, w *world) *checker {

@@ -45,7 +45,7 @@ func TestFunctionOfALaterMachineVersion(t *testing.T) {
 		scripts := scriptsOf("== a.lua\nlocal A = object 'a'\nfunction A.replicated:try() " + c.body + " end")
 		trial := m.Try(command.AppendDeploy(nil, 0, 0, scripts), 0, false)
 		got := ""
-		if _, errors := Deploy(&trial, scripts, nil); len(errors) > 0 {
+		if _, _, errors := Deploy(&trial, scripts, nil); len(errors) > 0 {
 			got, _, _ = strings.Cut(errors[0].String(), ": upgrade")
 		}
 		if got != c.want {

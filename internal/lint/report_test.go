@@ -67,7 +67,8 @@ func TestDryRunDiagnostics(t *testing.T) {
 		"timer, varargs":          {stock + hold + "function S.replicated:release(...) end", stock + hold + "function S.replicated:release(shop, ...) end", "stock.lua:1:1 broken-timer"},
 		"no migrate":              {stock, version2, "stock.lua:1:1 no-migrate"},
 		"no migrate, silenced":    {stock, "== stock.lua\nlocal S = object('stock', {version = 2}) -- syncsh: ignore no-migrate", ""},
-		"unused cursor":           {stock, version2 + "function S:migrate(from, cursor) end", "stock.lua:2:1 unused-cursor"},
+		"unused parameter":        {stock, version2 + "function S:migrate(from, _to) end", ""},
+		"deleted code":            {shop, stock + "-- syncsh: ignore unused-cursor", ""},
 		"forgotten field":         {stock, version2 + "function S:init() self.n = 0 end\nfunction S:migrate() end", "stock.lua:2:1 unmigrated-field"},
 		"LDoc's prose":            {stock, stock + "-- @param n the amount\n" + take, ""},
 		"a type after two dashes": {stock, stock + "-- @param n integer\n" + take, "stock.lua:2:3 bad-annotation"},
@@ -90,7 +91,7 @@ func TestDryRunDiagnostics(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
-		report, errors := Deploy(&trial, scriptsOf(c.after), report)
+		report, _, errors := Deploy(&trial, scriptsOf(c.after), report)
 		var got []string
 		for _, d := range diag.InReport(report) {
 			got = append(got, fmt.Sprintf("%s:%d:%d %s", d.File, d.Line, d.Col, d.Code))

@@ -109,7 +109,7 @@ func TestChangedPcallInThePreviousSource(t *testing.T) {
 	if got := report(command.AppendDeploy(nil, 0, 0, old)); !strings.Contains(got, "[changed-pcall]") {
 		t.Errorf("a deploy has the report %q, want the risk changed-pcall", got)
 	}
-	if got := report(command.AppendRollback(nil, nil, old)); got != "" {
-		t.Errorf("a rollback has the report %q, want none", got)
+	if got := report(command.AppendRollback(nil, nil, old)); strings.Contains(got, "[changed-pcall]") {
+		t.Errorf("a rollback has the report %q, want no changed-pcall", got)
 	}
 }

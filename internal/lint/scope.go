@@ -26,6 +26,10 @@ type local struct {
 	// These are set if the variable holds X.replicated or X.query:
 	methodsOf *checked
 	kind      command.MethodKind
+
+	// These serve a fieldReader.
+	firstValue
+	uses []fieldUse // of a parameter
 }
 
 // A checkedFunc is a function in the script, or the top-level chunk.

@@ -12,6 +12,9 @@ import (
 func (c *checker) block(list []ast.Stmt) {
 	n, outer := len(c.vars), c.blockMethods
 	c.blockMethods = nil
+	if r := c.reader; r != nil {
+		defer func(outer fieldRef) { r.ifNil = outer }(r.ifNil) // see branches
+	}
 	for _, s := range list {
 		c.stmt(s)
 	}
@@ -20,6 +23,9 @@ func (c *checker) block(list []ast.Stmt) {
 }
 
 func (c *checker) stmt(s ast.Stmt) {
+	if c.reader != nil {
+		c.readStatement(s)
+	}
 	switch s := s.(type) {
 	case *ast.AssignStmt:
 		for i, e := range s.Lhs {
@@ -48,8 +54,7 @@ func (c *checker) stmt(s ast.Stmt) {
 		c.vars = c.vars[:n]
 	case *ast.IfStmt:
 		c.test(s.Condition)
-		c.block(s.Then)
-		c.block(s.Else)
+		c.branches(s)
 	case *ast.NumberForStmt:
 		c.note(s.Name, s.Line())
 		c.operand(s.Init)
@@ -66,12 +71,14 @@ func (c *checker) stmt(s ast.Stmt) {
 			c.note(v, s.Line())
 		}
 		part := c.iteratedState(s.Exprs)
+		entry := c.iteratedRef(s.Exprs)
 		c.exprs(s.Exprs)
 		n := len(c.vars)
 		for i, v := range s.Names {
 			l := c.declare(v, 0)
 			if i == 1 {
 				l.holds = part
+				l.ref = entry
 			}
 		}
 		c.block(s.Stmts)
@@ -100,16 +107,19 @@ func (c *checker) localAssign(s *ast.LocalAssignStmt) {
 	held := make([]statePlace, len(s.Names)) // resolve first: the new names may shadow those in the expressions
 	imported := make([]moduleField, len(s.Names))
 	globals := make([]string, len(s.Names))
+	values := make([]firstValue, len(s.Names))
 	for i := range min(len(s.Names), len(s.Exprs)) {
 		imported[i] = c.moduleFieldOf(s.Exprs[i])
 		held[i] = c.placeOf(s.Exprs[i])
 		globals[i] = c.globalPath(s.Exprs[i])
+		values[i] = c.firstValueOf(s.Exprs[i])
 	}
 	for i, n := range s.Names {
 		l := c.declare(n, 0)
 		l.holds = held[i]
 		l.imported = imported[i]
 		l.global = globals[i]
+		l.firstValue = values[i]
 		if l.global == n { // portable code begins with "local jit = jit"
 			c.probed[n] = true
 		}
@@ -155,6 +165,9 @@ func (c *checker) function(f *ast.FunctionExpr, inner *checkedFunc, self bool) {
 	if params := c.vars[n:]; inner.method != 0 && len(params) > 0 && params[0].name == "self" {
 		params[0].holds = statePlace{object: inner.object, root: true}
 	}
+	if c.reader != nil {
+		c.readFunction(f, c.vars[n:])
+	}
 	c.block(f.Stmts)
 	c.vars = c.vars[:n]
 	c.fn = inner.outer
@@ -179,6 +192,9 @@ func (c *checker) exprs(l []ast.Expr) {
 }
 
 func (c *checker) expr(e ast.Expr) {
+	if c.reader != nil {
+		c.readExpression(e)
+	}
 	switch e := e.(type) {
 	case *ast.IdentExpr:
 		c.use(e)

@@ -33,10 +33,11 @@ func objectsOf(t *luafsm.Trial) func(object string) bool {
 	}
 }
 
-// Deploy is Check followed by Report, with one parse of each script. It returns either the errors
-// or the complete report. A rollback has no errors: its sources have run before, and must be able to
-// again, whatever the linter has learnt since.
-func Deploy(t *luafsm.Trial, scripts []command.Script, report []string) (complete []string, errors []luafsm.Finding) {
+// Deploy is Check followed by Report, with one parse of each script. It returns either the errors,
+// or the complete report and the diagnostics in it that may stop the deploy.
+// A rollback has no errors: its sources have run before, and must be able to again,
+// whatever the linter has learnt since.
+func Deploy(t *luafsm.Trial, scripts []command.Script, report []string) (complete []string, found []diag.Diagnostic, errors []luafsm.Finding) {
 	cache := scriptCache{}
 	if !t.Rollback {
 		w := newWorld(objectsOf(t))
@@ -44,9 +45,10 @@ func Deploy(t *luafsm.Trial, scripts []command.Script, report []string) (complet
 		errors = findErrors(scripts, w, cache)
 	}
 	if len(errors) > 0 {
-		return nil, errors
+		return nil, nil, errors
 	}
-	return completeReport(t, scripts, report, cache), nil
+	complete, found = completeReport(t, scripts, report, cache)
+	return complete, found, nil
 }
 
 // Affected returns those scripts of a deploy that it changes, and the unchanged ones that use their
@@ -89,10 +91,11 @@ func changedScripts(t *luafsm.Trial) map[string]bool {
 // Report completes the report of a deploy, given its trial and the scripts that it carries. It
 // adds the diagnostics and the trial's preview, and removes what the scripts' comments silence.
 func Report(t *luafsm.Trial, scripts []command.Script, report []string) []string {
-	return completeReport(t, scripts, report, scriptCache{})
+	complete, _ := completeReport(t, scripts, report, scriptCache{})
+	return complete
 }
 
-func completeReport(t *luafsm.Trial, scripts []command.Script, report []string, cache scriptCache) (lines []string) {
+func completeReport(t *luafsm.Trial, scripts []command.Script, report []string, cache scriptCache) (lines []string, found []diag.Diagnostic) {
 	var all diag.Collector
 	for _, s := range t.After.Scripts() {
 		all.Honour(s.Name, s.Source)
@@ -100,19 +103,19 @@ func completeReport(t *luafsm.Trial, scripts []command.Script, report []string, 
 	for _, s := range scripts {
 		all.AddUnknownCodes(s.Name)
 	}
-	all.Add(spareDeployed(t, withoutLostSchemas(ownWarnings(t, scripts, cache), report))...)
+	all.Add(spareDeployed(t, withoutLostSchemas(ownWarnings(t, scripts, cache), t.Risks))...)
 	all.Add(hiddenRequires(scripts, t.After, cache)...)
 	all.Add(brokenCalls(t, cache)...)
 	all.Add(changedPcalls(t, cache)...)
-	for _, d := range all.List() {
-		lines = append(lines, d.String())
-	}
-	for _, line := range slices.Concat(report, t.Forgotten, t.Preview, t.Unfit) {
+	all.Add(t.Risks...)
+	all.Add(omissionRisks(t, cache)...)
+	lines = diag.Lines(all.List())
+	for _, line := range report { // its warnings are replicated results, so they can only be text
 		if d, ok := diag.Parse(line); !ok || !all.Silences(d) {
 			lines = append(lines, line)
 		}
 	}
-	return lines
+	return append(lines, t.Preview...), all.List()
 }
 
 // spareDeployed turns the risks that the cluster already runs with into warnings, so that they don't

@@ -29,7 +29,7 @@ func (s *site) deploy(name, source string) (index uint64) {
 // define deploys a prototype whose migrate runs the given code, but only for objects with rows.
 func (s *site) define(name, options, migrate string) {
 	source := fmt.Sprintf(`local O = object(%q, {%s})
-function O:migrate(from, cursor) if self.rows then %s end end -- syncsh: ignore unused-cursor`, name, options, migrate)
+function O:migrate(from, cursor) if self.rows then %s end end`, name, options, migrate)
 	s.deploy(name+".lua", source)
 }
 

@@ -115,7 +115,7 @@ func (s *scene) exec(source string, args ...any) uint64 {
 // deploy accepts the risks that some stories take on purpose.
 func (s *scene) deploy(name, source string) uint64 {
 	s.t.Helper()
-	ctx := client.Ignoring(s.t.Context(), "broken-timer", "unused-cursor")
+	ctx := client.Ignoring(s.t.Context(), "broken-timer")
 	_, index, err := s.client.Deploy(ctx, []client.Script{{Name: name, Source: source}})
 	s.must(err)
 	return index

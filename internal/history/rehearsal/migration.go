@@ -10,6 +10,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/history"
+	"github.com/syncsh/syncsh/internal/lint"
 	"github.com/syncsh/syncsh/luafsm"
 )
 
@@ -74,7 +75,7 @@ type migrated struct {
 	cancelled        int                // timers
 	timersSet        map[string]int     // by object
 	timers           []command.TimerSet // pending after the migration
-	scripts          []command.Script   // all that are deployed before and after
+	scripts          []command.Script   // all that are deployed after, and then before
 	deployed         []command.Script   // those before
 	prototypeOf      func(object string) string
 }
@@ -127,7 +128,7 @@ func (p *Past) migrate(ctx context.Context, m *luafsm.Machine, scripts []command
 	}
 	return &migrated{
 		before: before, after: after, objects: objects, raised: raised, resumed: len(resumed) > 0, stepwise: steps > 0,
-		oldInit: oldInit, newInit: m.InitFields(), deployed: old.Scripts, scripts: slices.Concat(old.Scripts, scripts),
+		oldInit: oldInit, newInit: m.InitFields(), deployed: old.Scripts, scripts: slices.Concat(scripts, old.Scripts),
 		cancelled: m.TimersGone(timers), timersSet: timersSet(m, newest), timers: pendingTimers(m), prototypeOf: m.Prototype,
 	}, nil
 }
@@ -214,7 +215,11 @@ func (s *migrated) compare(r replay) (*Migration, error) {
 	if g.Emitted = after.LastEvent() - before.LastEvent(); g.Emitted > 0 && !g.CreatesOnly {
 		g.Changes = append(g.Changes, fmt.Sprintf("  events emitted: %d", g.Emitted))
 	}
-	g.Forgotten, g.AlsoForgotten, _ = luafsm.Forgotten(before, after, s.oldInit, s.newInit, s.objects)
+	g.AlsoForgotten = map[string]int{}
+	for _, o := range lint.Unexcused(luafsm.Forgotten(before, after, s.oldInit, s.newInit, s.objects), s.scripts) {
+		g.Forgotten = append(g.Forgotten, o.Name)
+		g.AlsoForgotten[o.Name] = o.Others
+	}
 	reference := after
 	if g.Compared {
 		reference = replayed.Publish()

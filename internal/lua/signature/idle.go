@@ -18,8 +18,8 @@ type Definition struct {
 // UncheckedClass begins the fault of a class that describes an object without a schema.
 const UncheckedClass = "nothing checks the fields of "
 
-// condition matches a remark that begins like a constraint: with a comparison, or with a range such as 1..5 or [1, 5].
-var condition = lazyregexp.New(`^\(?\s*(?:[<>]=?|[~!=]=|≤|≥|≠)\s*[-\d"']|^\(?\s*-?\d[\d.]*\s*\.\.|^[(\[]\s*-?\d[\d.]*\s*,\s*-?\d[\d.]*\s*[)\]]`)
+// condition matches a remark that begins with a comparison with a literal.
+var condition = lazyregexp.New(`^\(?\s*(?:[<>]=?|[~!=]=|≤|≥|≠)\s*[-\d"']`)
 
 // IdleRules reports the annotations that look like rules for the state or for arguments, but that nothing enforces. It
 // reads only those that a schema or a method uses, so the annotations of helpers and libraries may say anything.

@@ -24,6 +24,8 @@ type applierWatch struct {
 	printing atomic.Bool   // the applier is in Config.Print
 	scanned  atomic.Bool   // a scan for a schema has advanced since the last tick
 
+	abandoned atomic.Uint64 // replica.Replica.AbandonedDryRun at the last tick, for a slow trial
+
 	// The loop owns these.
 	seen       raft.Index    // the value of applying at the last tick
 	seenTrying bool          // and that of trying
@@ -54,6 +56,7 @@ func (n *Node) scanAdvanced() {
 // watchApplier runs on every tick.
 func (l *loop) watchApplier() {
 	w := &l.applier
+	w.abandoned.Store(l.replica.AbandonedDryRun())
 	index := raft.Index(w.applying.Load())
 	trying := w.trying.Load()
 	scanned := w.scanned.Swap(false)

@@ -73,7 +73,7 @@ type lintInline struct {
 }
 
 func (e lintInline) Lint(d DryRun) {
-	d.Lint()
+	d.Lint(nil)
 	e.done.DryRuns = append(e.done.DryRuns, d)
 }
 

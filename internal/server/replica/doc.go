@@ -57,11 +57,11 @@
 //   - A clock report gives only bounds, since it may arrive late (clockbounds.go).
 //   - To keep ids increasing after a load, the leader skips indexes with long no-op entries (skip.go).
 //     An offset to index() would break programs that resume events from it.
-//   - A dry run is rolled back. A deploy is tried on the leader's own state machine, which needs no
-//     copy and tests exactly what will run. It blocks the applier, within the budgets of init and
-//     migrate, so a deploy's retries share one run. The linter then reads the scripts on another
-//     goroutine, while calls continue (dryrun.go). The REPL's .explain instead runs on a reader's
-//     copy-on-write fork (luafsm/state/fork.go), at the cost of loading the scripts each time.
+//   - A dry run is rolled back. A deploy is first tried on the state machine itself, which needs no
+//     copy and tests exactly what will run. If that takes more than a few milliseconds, the trial starts
+//     again on a copy-on-write fork (dryrun_slow.go, luafsm/trial_fork.go), as the REPL's .explain does.
+//     That trial and the linter run on another goroutine, while calls continue. A deploy's retries
+//     share one run (dryrun.go).
 //   - New nodes join as learners. The autopilot that promotes them is a pure function (autopilot.go).
 //     Only the leader knows how long a voter has been down, so a new leader counts again. The three
 //     days a demoted voter has to return are too long for that, and are replicated.

@@ -24,7 +24,7 @@ func TestCallsPassTheLinter(t *testing.T) {
 			t.Fatalf("deploy %d: answered is %v, and the linter has got %d", i, answered, len(leader.unlinted))
 		}
 		d := leader.unlinted[i]
-		d.Lint()
+		d.Lint(nil)
 		leader.r.Tried(d)
 		c.settle()
 		if res, answered := leader.responses[id]; !answered || res.Code != command.CodeOK {
@@ -77,7 +77,7 @@ func (d *slowDeploy) attempt(serial, acked uint64) uint64 {
 
 func (d *slowDeploy) finish() {
 	run := d.leader.unlinted[len(d.leader.unlinted)-1]
-	run.Lint()
+	run.Lint(nil)
 	d.leader.r.Tried(run)
 	d.c.settle()
 }

@@ -208,7 +208,7 @@ func (m *member) Lint(d DryRun) {
 		m.unlinted = append(m.unlinted, d)
 		return
 	}
-	d.Lint()
+	d.Lint(nil)
 	m.r.Tried(d)
 }
 

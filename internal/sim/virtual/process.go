@@ -336,7 +336,7 @@ func (p *Process) WriteSnapshot(v *luafsm.Version, meta raft.SnapshotMeta) {
 }
 
 func (p *Process) Lint(d replica.DryRun) {
-	d.Lint()
+	d.Lint(nil)
 	p.After(0, func() { p.Input(func() { p.Tried(d) }) })
 }
 

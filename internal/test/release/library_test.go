@@ -5,6 +5,7 @@ import (
 
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/lint"
 	"github.com/syncsh/syncsh/internal/test/effort"
 	"github.com/syncsh/syncsh/luafsm"
 	"github.com/syncsh/syncsh/persist"
@@ -84,8 +85,8 @@ barrier:arrive("done", "anna", 1, 9) ratelimiter:allow("login", "u" .. n)`)
 			c.apply(command.AppendUpgrade(nil, luafsm.MachineVersion))
 		}
 		trial := c.m.Try(command.AppendDeploy(nil, 0, 0, scripts.All()), c.clock, false)
-		if len(trial.Forgotten) > 0 {
-			t.Errorf("the deploy would stop: %q", trial.Forgotten)
+		if omitted := lint.Unexcused(trial.Omissions, trial.After.Scripts()); len(omitted) > 0 {
+			t.Errorf("the deploy would stop: %+v", omitted)
 		}
 		before := c.m.Charged().Steps
 		c.apply(command.AppendDeploy(nil, 0, 0, scripts.All()))

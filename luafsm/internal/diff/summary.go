@@ -58,6 +58,9 @@ func NewSummary(before, after Side, entriesMax int) *Summary {
 	return s
 }
 
+// Exhausted reports whether the summary has visited as many entries as it may.
+func (s *Summary) Exhausted() bool { return s.left[changeAdded] <= 0 || s.left[changeRemoved] <= 0 }
+
 // A tableName identifies a table in all instances of a prototype. key is empty for the objects themselves.
 type tableName struct{ prototype, key string }
 

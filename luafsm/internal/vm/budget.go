@@ -40,7 +40,7 @@ func (x *Thread) Fold() {
 // Portion runs body with its step budget capped at the argument most. If body exceeds the
 // cap, remedy is added to the error message.
 func (x *Thread) Portion(most int, remedy string, body func() error) error {
-	spare := max(x.stepsLeft-most, 0)
+	spare := max(x.stepsLeft+x.reserve-most, 0)
 	if spare > 0 {
 		defer func(outer string) { x.Remedy = outer }(x.Remedy)
 		x.Remedy = remedy
@@ -56,13 +56,13 @@ func (x *Thread) Portion(most int, remedy string, body func() error) error {
 // OutsidePortion suspends the current portion, if any, while body runs. The steps that body
 // uses count against the whole budget, but not against that portion.
 func (x *Thread) OutsidePortion(remedy string, body func() error) error {
-	left, outer := x.stepsLeft, x.Remedy
+	left, outer := x.stepsLeft+x.reserve, x.Remedy
 	x.withhold(-x.withheld)
 	x.Remedy = remedy
 	if err := body(); err != nil {
 		return err
 	}
-	x.withhold(max(x.stepsLeft-left, 0))
+	x.withhold(max(x.stepsLeft+x.reserve-left, 0))
 	if x.withheld > 0 {
 		x.Remedy = outer
 	}
@@ -71,9 +71,14 @@ func (x *Thread) OutsidePortion(remedy string, body func() error) error {
 
 // withhold sets n steps aside without charging them, or returns them if n is negative.
 func (x *Thread) withhold(n int) {
+	x.withheld += n
+	if x.Yield != nil { // the later slices go first, and get back all the steps
+		later := min(n, x.reserve)
+		x.reserve -= later
+		n -= later
+	}
 	x.stepsLeft -= n
 	x.given.stepsLeft -= n
-	x.withheld += n
 }
 
 var closed = func() chan struct{} {
@@ -314,6 +319,13 @@ func (x *Thread) TakeInSlices() {
 	x.reserve = max(x.stepsLeft-sliceSteps, 0)
 	x.stepsLeft -= x.reserve
 	x.given.stepsLeft -= x.reserve
+}
+
+// BorrowInSlices makes a call that began without Lend borrow its further memory, without changing its budget.
+func (x *Thread) BorrowInSlices() {
+	x.credit = max(x.bytesLeft-SliceBytes, 0)
+	x.bytesLeft -= x.credit
+	x.given.bytesLeft -= x.credit
 }
 
 // Confine lowers the budget of a query that has not begun to so many steps, and to one slice of memory.

@@ -165,7 +165,7 @@ func (r sweepRow) script(version, n int, callBytes int64) string {
 		return fmt.Sprintf(`local D = object("data", {%s})
 function D:init() self.n = 1 end
 function D.replicated:run() self.n = 2 end
-function D:migrate(from, cursor) %s end -- syncsh: ignore unused-cursor`, options+instanceShapes[r.shape], instanceOperations[r.operation])
+function D:migrate(from, cursor) %s end`, options+instanceShapes[r.shape], instanceOperations[r.operation])
 	}
 	shape := sweepShapes[r.shape]
 	source := fmt.Sprintf(`local D = object("data", {%s})
