@@ -1,12 +1,14 @@
 package replicate
 
 // This file describes a copy in a comment on its primary key, which a dump of that one table keeps. A restore adds
-// the key only after the rows, so a job never writes to a table that is half restored.
+// the key only after the rows, so a job never writes to a table that is half restored. The rest of the comment
+// is the user's.
 
 import (
 	"encoding/json"
 	"slices"
 	"strings"
+	"time"
 )
 
 const (
@@ -29,13 +31,40 @@ func (l label) String() string {
 	return labelPrefix + string(text)
 }
 
+// cutLabel splits a comment around its label.
+func cutLabel(comment string) (before string, l label, after string, found bool) {
+	for end := 0; ; {
+		at := strings.Index(comment[end:], labelPrefix)
+		if at < 0 {
+			return comment, label{}, "", false
+		}
+		start := end + at
+		end = start + len(labelPrefix)
+		d := json.NewDecoder(strings.NewReader(comment[end:]))
+		var decoded label
+		if d.Decode(&decoded) == nil && decoded.Source != "" {
+			return comment[:start], decoded, comment[end+int(d.InputOffset()):], true
+		}
+	}
+}
+
+// withLabel returns a comment with its label replaced, or added as a last paragraph.
+func withLabel(comment string, l label) string {
+	before, _, after, found := cutLabel(comment)
+	if !found && before != "" {
+		before += "\n\n"
+	}
+	return before + l.String() + after
+}
+
+func (g *target) keyComment(t *table) (string, error) {
+	return g.value("select obj_description(c.oid, 'pg_constraint') from "+primaryKeyOf, t.relation())
+}
+
 // readLabel sets t.label, if the table has one.
 func (g *target) readLabel(t *table) error {
-	comment, err := g.value("select obj_description(c.oid, 'pg_constraint') from "+primaryKeyOf, t.relation())
-	var found label
-	if text, ok := strings.CutPrefix(comment, labelPrefix); ok && json.Unmarshal([]byte(text), &found) == nil {
-		t.label = found
-	}
+	comment, err := g.keyComment(t)
+	_, t.label, _, _ = cutLabel(comment)
 	return err
 }
 
@@ -68,20 +97,24 @@ func (g *target) recordRestored() error {
 	return nil
 }
 
-// recordLabel brings a table's label up to date, in a session's first round. Only the table's owner can do that.
+// recordLabel brings a table's label up to date in a session's first round. Later, it puts back a label that the user's
+// comment has replaced. Only the table's owner can do either.
 func (g *target) recordLabel(t *table, cluster string) error {
-	if t.current || !t.exists {
+	if !t.exists || (t.current && time.Since(t.labelAt) < labelPause) {
 		return nil
 	}
+	t.labelAt = time.Now()
 	next := label{Source: asText(t.text), Cluster: cluster, Created: t.created, Omitted: t.omitted}
 	for _, c := range t.columns {
 		next.Filled = append(next.Filled, c.name)
 	}
-	if next.String() == t.label.String() {
-		return nil
+	comment, err := g.keyComment(t)
+	labelled := withLabel(comment, next)
+	if err != nil || labelled == comment {
+		return err
 	}
 	statement, err := g.value("select format('comment on constraint %I on %s is %L', c.conname, c.conrelid::regclass, $2::text) from "+primaryKeyOf+
-		" and pg_has_role((select relowner from pg_class where oid = c.conrelid), 'usage')", t.relation(), next.String())
+		" and pg_has_role((select relowner from pg_class where oid = c.conrelid), 'usage')", t.relation(), labelled)
 	if err != nil || statement == "" {
 		return err
 	}
