@@ -227,13 +227,13 @@ func TestConsoleResolvesFailedTimers(t *testing.T) {
 	b.checkNoConsoleErrors()
 }
 
-// The next row of an index is listed among the timers. Rows that fail can be retried there, but not discarded.
+// The next row of an index is listed among the timers. Rows that fail are counted, and can be retried there, but not discarded.
 func TestConsoleShowsDeadlines(t *testing.T) {
 	requireBrowser(t)
 	t.Parallel()
 	admin, _ := startShop(t)
 	const club = `local Club = object("club", {indexes = {plans = {by_due = {"due", fire = "renew"}}}})
-function Club:init() self.plans = {ann = {due = 1, frozen = true}, bob = {due = 4e9}} end
+function Club:init() self.plans = {ann = {due = 1, frozen = true}, al = {due = 2, frozen = true}, bob = {due = 4e9}} end
 ---@private
 function Club.replicated:renew(name)
   assert(not self.plans[name].frozen, "the card is frozen")
@@ -244,13 +244,17 @@ end`
 	}
 	b := browseConsole(t, newConsole(t, admin), 1280, 720, false)
 	b.visit("timers")
-	b.awaitText("failed", "the card is frozen")
+	b.awaitText("failed", "the card is frozen; this is the latest failure, and 2 rows wait for a retry\tRetried automatically.")
+	b.awaitText("pending", "Rows have failed")
+	b.checkFitsWindow("failed-rows")
 	if got := b.buttons("failed"); got != "Retry" {
 		t.Errorf("the failing rows are offered %q, expected only Retry", got)
 	}
 	b.clickButton("failed", "Retry")
+	b.awaitText("change-title", "Retry the rows?")
+	b.awaitTrue(`!/\d{16}/.test(document.body.innerText)`)
 	b.confirm("Retry", "Applied")
-	must(admin.ExecLua(t.Context(), "club.plans.ann = nil"))
+	must(admin.ExecLua(t.Context(), "club.plans.ann, club.plans.al = nil, nil"))
 	b.awaitText("pending", `club:renew("bob")`)
 	b.awaitText("pending", "row")
 	b.checkNoConsoleErrors()

@@ -21,6 +21,7 @@ export function duration(seconds) {
 
 export function relative(ms) {
   const seconds = (ms - Date.now()) / 1000;
+  if (Math.abs(seconds) < 1) return "now";
   return seconds < 0 ? duration(-seconds) + " ago" : "in " + duration(seconds);
 }
 

@@ -13,10 +13,10 @@ export const timersView = {
   request: () => ["timers", {name: place.object, after: place.after}],
   show(list) {
     showTable("failed", ["id", "failed", "call", "error", ""], list.failed.map(t =>
-      [String(t.id), relative(t.at), {text: t.call, style: "wrap"}, {text: t.error, style: "wrap error"}, {actions: timerActions(t)}]));
+      [idText(t), relative(t.at), {text: t.call, style: "wrap"}, {text: errorText(t), style: "wrap error"}, {actions: timerActions(t)}]));
     setText("failed-note", list.failedProblem || failedNote(list));
     showTable("pending", ["id", "due", "local time", "call"], list.pending.map(t =>
-      [t.deadline ? "row" : String(t.id), relative(t.at), localTime(t.at), {text: t.call, style: "wrap"}]));
+      [t.deadline ? "row" : String(t.id), relative(t.at), localTime(t.at), pendingCall(t)]));
     setText("pending-note", list.pendingProblem || (list.pending.length ? "" : place.after ? "No more." : "None."));
     showPager("timers", list.next);
   },
@@ -27,7 +27,31 @@ function failedNote({failed, failedUnlisted}) {
   return failed.length ? "" : "None.";
 }
 
-/** @typedef {{id: number, call: string, deadline?: boolean, hold?: boolean, held?: boolean}} Timer */
+/**
+ * @typedef {object} Timer
+ * @property {number} id
+ * @property {string} call
+ * @property {string} [error]
+ * @property {boolean} [deadline]
+ * @property {boolean} [hold]
+ * @property {boolean} [held]
+ * @property {boolean} [retried]
+ * @property {boolean} [afterFailure]
+ */
+
+/**
+ * idText names a failed timer. The id of rows or of a hold means nothing to the user.
+ * @param {Timer} timer
+ */
+const idText = ({id, deadline, hold}) => hold ? "hold" : deadline ? "rows" : String(id);
+
+/** @param {Timer} timer */
+const errorText = ({error, retried, held}) => error + (retried && !held ? "\nRetried automatically." : "");
+
+/** @param {Timer} timer */
+function pendingCall({call, afterFailure}) {
+  return afterFailure ? {text: call + "\nThe next attempt. Rows have failed; see above.", style: "wrap unknown"} : {text: call, style: "wrap"};
+}
 
 /** @param {Timer} timer */
 function timerActions(timer) {
@@ -48,5 +72,5 @@ function confirmResolve({label, timer, discard, note}) {
     const a = await submit("timer", {timer: {id: timer.id, discard}});
     return a.problem ? problemReport(a) : {text: `Applied at index ${a.view.index}.`};
   }
-  openChange({title: `${label} timer ${timer.id}?`, verb: label, note, shown: timer.call, apply});
+  openChange({title: `${label} ${timer.deadline ? "the" : "timer"} ${idText(timer)}?`, verb: label, note, shown: timer.call, apply});
 }
