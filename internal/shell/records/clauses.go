@@ -33,6 +33,7 @@ type Clauses struct {
 	Limit   int       // 0 for none
 
 	Variables map[string]lua.LValue // the value of each $name, by that spelling
+	times     Times
 }
 
 type sortKey struct {

@@ -1,6 +1,7 @@
 package records
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,6 +46,7 @@ type recordExpr struct {
 	// The expression uses KEY, or VALUE.
 	usesKey, usesValue bool
 
+	times          Times
 	variablePrefix string // see variablesAsNames
 	recordNames    int    // how often bind has met a field, KEY or VALUE
 }
@@ -58,12 +60,12 @@ type recordField struct {
 }
 
 // compileRecordExpr compiles an expression, which what names in errors. Evaluation stops when ctx is done.
-func compileRecordExpr(ctx context.Context, what, source string, variables map[string]lua.LValue) (*recordExpr, error) {
+func compileRecordExpr(ctx context.Context, what, source string, c Clauses) (*recordExpr, error) {
 	if len(source) > recordExprBytesMax {
 		return nil, &clierr.UsageError{Text: fmt.Sprintf("the %s is longer than %d bytes", what, recordExprBytesMax)}
 	}
 	for _, name := range VariablesIn(source) {
-		if variables["$"+name] == nil {
+		if c.Variables["$"+name] == nil {
 			return nil, clierr.Usagef("the %s can't use $%s here; only .table has the prompt's variables", what, name)
 		}
 	}
@@ -72,8 +74,8 @@ func compileRecordExpr(ctx context.Context, what, source string, variables map[s
 	if ret == nil {
 		return nil, &clierr.UsageError{Text: fmt.Sprintf(`the %s is not a Lua expression; the operators are == ~= < <= > >= and or not, as in status == "late" and total > 5000`, what)}
 	}
-	e := &recordExpr{lua: newRecordState(), guard: dialect.Untraced, variablePrefix: prefix}
-	for name, v := range variables {
+	e := &recordExpr{lua: newRecordState(), guard: dialect.Untraced, times: c.times, variablePrefix: prefix}
+	for name, v := range c.Variables {
 		e.lua.SetGlobal(name, v)
 	}
 	if err := e.bind(ret.Exprs[0]); err != nil {
@@ -192,8 +194,11 @@ func (e *recordExpr) addField(name string, isBare bool) {
 // comparison would hold for all records or for none. A test of a variable, such as $mode == "all", is valid.
 func (e *recordExpr) bindComparison(x *ast.RelationalOpExpr) error {
 	namesBefore := e.recordNames
-	if err := e.bind(x.Lhs, x.Rhs); err != nil || e.recordNames > namesBefore {
+	if err := e.bind(x.Lhs, x.Rhs); err != nil {
 		return err
+	}
+	if e.recordNames > namesBefore {
+		return cmp.Or(e.bindDate(x.Operator, &x.Lhs, x.Rhs), e.bindDate(x.Operator, &x.Rhs, x.Lhs))
 	}
 	quoted, isQuoted := x.Lhs.(*ast.StringExpr)
 	if _, isLiteral := luatext.Literal(x.Lhs, 0); isLiteral && !isQuoted {

@@ -22,6 +22,7 @@ type Criteria struct {
 	Filter     string
 	Sort       string
 	Descending bool
+	Times      Times // optional
 }
 
 // A Search finds the entries that meet Criteria, for the console and for .table. One goroutine adds the
@@ -69,7 +70,7 @@ type SearchResult struct {
 // NewSearch returns a search that keeps the first limit matches, or fewer if they exceed bytesMax. A limit
 // of 0 keeps all. It stops when ctx is done.
 func NewSearch(ctx context.Context, c Criteria, limit, bytesMax int) (*Search, error) {
-	asked := Clauses{filter: c.Filter}
+	asked := Clauses{filter: c.Filter, times: c.Times}
 	if c.Sort != "" {
 		asked.order = []sortKey{{c.Sort, c.Descending}}
 	}
@@ -80,7 +81,7 @@ func NewSearch(ctx context.Context, c Criteria, limit, bytesMax int) (*Search, e
 func NewClauseSearch(ctx context.Context, c Clauses, limit, bytesMax int) (s *Search, err error) {
 	s = &Search{clauses: c, limit: limit, bytesMax: bytesMax, groups: groups{positions: map[string]int{}}}
 	if c.filter != "" {
-		if s.filter, err = compileRecordExpr(ctx, "filter", c.filter, c.Variables); err != nil {
+		if s.filter, err = compileRecordExpr(ctx, "filter", c.filter, c); err != nil {
 			return nil, err
 		}
 	}
@@ -88,7 +89,7 @@ func NewClauseSearch(ctx context.Context, c Clauses, limit, bytesMax int) (s *Se
 		if _, isConstant := luatext.ConstantKey(c.GroupBy); isConstant {
 			return nil, clierr.Usagef("a constant gives no groups; count by %s[%s]", ValueHeading, c.GroupBy)
 		}
-		if s.groupBy, err = compileRecordExpr(ctx, "grouping", c.GroupBy, c.Variables); err != nil {
+		if s.groupBy, err = compileRecordExpr(ctx, "grouping", c.GroupBy, c); err != nil {
 			return nil, err
 		}
 		return s, c.checkGroupOrder()
@@ -97,7 +98,7 @@ func NewClauseSearch(ctx context.Context, c Clauses, limit, bytesMax int) (s *Se
 		if _, isConstant := luatext.ConstantKey(key.source); isConstant {
 			return nil, clierr.Usagef("a constant gives no order; sort by %s[%s]", ValueHeading, key.source)
 		}
-		e, err := compileRecordExpr(ctx, "order", key.source, c.Variables)
+		e, err := compileRecordExpr(ctx, "order", key.source, c)
 		if err != nil {
 			return nil, err
 		}

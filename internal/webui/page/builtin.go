@@ -7,9 +7,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/syncsh/syncsh/internal/builtin"
+	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
+	"github.com/syncsh/syncsh/internal/shell/records"
 )
 
 // bookkeeping has the fields that a built-in object keeps in a documented table for its own use. They are written
@@ -21,11 +24,7 @@ var bookkeeping = map[string][]string{
 // presentBuiltIn marks the times in a grid of a built-in object, and removes its bookkeeping. It returns the number of
 // rows that it has removed.
 func (c *Console) presentBuiltIn(ctx context.Context, object string, path command.Path, g *grid) (removed int, err error) {
-	if len(path) == 0 || !isKnownTable(stringOf(path[0])) { // which spares most polls a query
-		return 0, nil
-	}
-	_, o, err := c.catalog.object(ctx, c.client, object)
-	name := builtInName(o)
+	name, err := c.builtInAt(ctx, object, path)
 	if err != nil || name == "" {
 		return 0, err
 	}
@@ -54,6 +53,39 @@ func (c *Console) presentBuiltIn(ctx context.Context, object string, path comman
 		}
 	}
 	return rows - len(g.Rows), nil
+}
+
+// builtInAt returns the name of an object's built-in kind, or "" if the console knows nothing about the path.
+func (c *Console) builtInAt(ctx context.Context, object string, path command.Path) (string, error) {
+	if len(path) == 0 || !isKnownTable(stringOf(path[0])) { // which spares most polls a query
+		return "", nil
+	}
+	_, o, err := c.catalog.object(ctx, c.client, object)
+	return builtInName(o), err
+}
+
+// timesOf tells a search which fields of its records presentBuiltIn marks as times.
+func (c *Console) timesOf(ctx context.Context, q searchQuery) (records.Times, error) {
+	path, err := q.keys()
+	if err != nil {
+		return records.Times{}, err
+	}
+	name, err := c.builtInAt(ctx, q.Object, path)
+	if err != nil || name == "" {
+		return records.Times{}, err
+	}
+	zone, err := time.LoadLocation(q.Zone)
+	if err != nil { // all else can still be searched, and a comparison with a date fails
+		return records.Times{}, nil
+	}
+	isTime := func(fields []string) bool {
+		at := path.With(nil) // in any row
+		for _, field := range fields {
+			at = at.With(codec.AppendString(nil, field))
+		}
+		return matchesPath(builtin.Named(name).Times, at)
+	}
+	return records.Times{IsTime: isTime, Zone: zone}, nil
 }
 
 // isKnownTable reports whether any built-in object keeps times or bookkeeping in a field with the given name.

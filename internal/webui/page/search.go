@@ -30,6 +30,7 @@ type searchQuery struct {
 	Filter     string `json:"filter"`
 	Sort       string `json:"sort"`
 	Descending bool   `json:"descending"`
+	Zone       string `json:"zone"` // in which the page shows times, such as Europe/Oslo
 	// Run identifies the search. The page changes it to start another one.
 	Run  int `json:"run"`
 	Page int `json:"page"` // from 0
@@ -105,7 +106,11 @@ func (c *Console) search(ctx context.Context, p *tab, q searchQuery, isLive bool
 			interruptions = p.search.interruptions + 1
 		}
 		p.search = nil
-		started, err := c.startSearch(p.beginJob(), q)
+		times, err := c.timesOf(ctx, q)
+		if err != nil {
+			return matches{}, err
+		}
+		started, err := c.startSearch(p.beginJob(), q, times)
 		if err != nil {
 			return matches{}, err
 		}
@@ -125,12 +130,12 @@ func (c *Console) search(ctx context.Context, p *tab, q searchQuery, isLive bool
 	return out, c.addExpiries(ctx, q.Object, p.search.path, out.Rows)
 }
 
-func (c *Console) startSearch(ctx context.Context, q searchQuery) (s *search, err error) {
+func (c *Console) startSearch(ctx context.Context, q searchQuery, times records.Times) (s *search, err error) {
 	s = &search{run: q.Run, sort: q.Sort, began: time.Now(), done: make(chan struct{})}
 	if s.path, err = q.keys(); err != nil {
 		return nil, err
 	}
-	criteria := records.Criteria{Filter: q.Filter, Sort: q.Sort, Descending: q.Descending}
+	criteria := records.Criteria{Filter: q.Filter, Sort: q.Sort, Descending: q.Descending, Times: times}
 	if s.Search, err = records.NewSearch(ctx, criteria, matchesMax, matchesBytesMax); err != nil {
 		return nil, err
 	}
