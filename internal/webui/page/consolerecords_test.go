@@ -39,7 +39,7 @@ func TestConsoleSaysWhatASearchKnows(t *testing.T) {
 	b.checkNoConsoleErrors()
 }
 
-// In an opened record, nested tables are values, even if they have the same fields.
+// In an opened record, nested tables are values, even if they have the same fields. Records keep their columns beside a count.
 func TestConsoleShowsNestedTablesAsValues(t *testing.T) {
 	requireBrowser(t)
 	t.Parallel()
@@ -47,11 +47,13 @@ func TestConsoleShowsNestedTablesAsValues(t *testing.T) {
 	must(admin.ExecLua(t.Context(), `
 		shop.lot = {price = 98765, item = {name = "axe"}}
 		shop.order = {id = 1, billing = {city = "Oslo"}, shipping = {city = "Voss"}}
+		shop.pair = {a = {who = "ann"}, b = {who = "bob"}, count = 2}
 		shop.users = {ann = {age = 1}, bob = {age = 2}, cy = {age = 3}, count = 3}`))
 	b := browseConsole(t, newConsole(t, admin), 1280, 720, false)
 	for _, row := range []struct{ table, first, want string }{
 		{"lot", "item", `key|value; item|{name = "axe"}; price|98765`},
 		{"order", "billing", `key|value; billing|{city = "Oslo"}; id|1; shipping|{city = "Voss"}`},
+		{"pair", "a", `key|value|who; a||"ann"; b||"bob"; count|2|`},
 		{"users", "ann", `key|value|age; ann||1; bob||2; count|3|; cy||3`},
 	} {
 		b.visit("records/shop/" + row.table)
@@ -63,7 +65,7 @@ func TestConsoleShowsNestedTablesAsValues(t *testing.T) {
 	b.checkNoConsoleErrors()
 }
 
-// A ledger's payments have their times, and no bookkeeping.
+// A ledger's payments have their times, and no bookkeeping. A filter takes a time as it is shown, in the browser's zone.
 func TestConsoleShowsPayments(t *testing.T) {
 	requireBrowser(t)
 	t.Parallel()
@@ -71,12 +73,18 @@ func TestConsoleShowsPayments(t *testing.T) {
 	cluster.DeployBuiltins(t, admin, "ledger")
 	must(admin.ExecLua(t.Context(), `ledger:open("ann") ledger:open("bob") ledger:deposit("ann", 50, "d") ledger:transfer("ann", "bob", 20, "t")`))
 	b := browseConsole(t, newConsole(t, admin), 1280, 720, false)
+	b.mustCall("Emulation.setTimezoneOverride", map[string]any{"timezoneId": "Asia/Kathmandu"}, nil)
 	const when = `20\d\d-\d\d-\d\d \d\d:\d\d:\d\d`
 	for _, query := range []string{"", "?sort=KEY"} {
 		b.visit("records/ledger/payments" + query)
 		b.awaitTrue(`/^key\|amount\|at\|from\|kind\|to; d\|50\|` + when + `\|\|"deposit"\|"ann"; t/.test(` + tableText + `)`)
 	}
+	shown := b.eval(`$("rows").rows[1].cells[2].textContent`).(string)
+	b.search(`kind == "deposit" and at == "` + shown + `"`)
+	b.awaitText("size", "1 match in")
 	b.checkFitsWindow("payments")
+	b.search(`at < "` + shown + `"`)
+	b.awaitText("rows-note", "No record matches.")
 	b.visit("records/ledger/payments/d")
 	b.awaitTrue(`/^key\|value; amount\|50; at\|` + when + `; kind\|"deposit"; to\|"ann"$/.test(` + tableText + `)`)
 	b.awaitTrue(`$("size").textContent.startsWith("4 entries")`)

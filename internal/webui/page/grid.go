@@ -157,6 +157,7 @@ func gridOf(entries []entry, asRecords bool, sort string) grid {
 }
 
 // isCollection tells a collection of records from one record, whose nested tables stand beside plain values and lists.
+// A collection may have a few of those too, such as a count. Beside an id, it takes more records to outweigh them.
 func isCollection(entries []entry) bool {
 	var records, others int
 	for _, e := range entries {
@@ -172,7 +173,10 @@ func isCollection(entries []entry) bool {
 			others++
 		}
 	}
-	return records > 2*others
+	if slices.ContainsFunc(entries, func(e entry) bool { return isID(e.Entry) }) {
+		return records > 2*others
+	}
+	return records > others
 }
 
 // fieldsOf returns the values of a map by their encoded keys, or nil for any other value.
