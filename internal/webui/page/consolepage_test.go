@@ -11,12 +11,17 @@ import (
 	"github.com/syncsh/syncsh/internal/cli/repl"
 )
 
+// serveConsole serves the given console, and returns the address that syncsh web would print.
+func serveConsole(t *testing.T, c Asked) string {
+	s := httptest.NewServer(Handler(Running, c, "SECRET"))
+	t.Cleanup(s.Close)
+	return s.URL + "/#SECRET"
+}
+
 // browseConsole serves the given console and opens it in a browser.
 func browseConsole(t *testing.T, c *Console, width, height int, dark bool) *browser {
 	t.Helper()
-	s := httptest.NewServer(Handler(Running, c, "SECRET"))
-	t.Cleanup(s.Close)
-	return openBrowser(t, s.URL+"/#SECRET", width, height, dark)
+	return openBrowser(t, serveConsole(t, c), width, height, dark)
 }
 
 // clickButton clicks the button with the given text, inside the element with the given id.

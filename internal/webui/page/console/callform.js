@@ -4,13 +4,14 @@ import {once, submit} from "./change.js";
 import {buildDoc} from "./doc.js";
 import {argumentsDraft, keepArguments} from "./drafts.js";
 import {patch} from "./draw.js";
+import {pollView} from "./place.js";
 import {previewReport, problemReport, showReport} from "./report.js";
 import {make, print} from "./shared.js";
 import {cluster} from "./status.js";
 
 /**
  * @typedef {{name: string, type: string, doc: string, optional: boolean, syntax: string, choices?: string[]}} Param
- * @typedef {{signature: string, doc: string, params: Param[], results: string[], mayCall: boolean, mayPreview: boolean}} Form
+ * @typedef {{signature: string, doc: string, params: Param[], results: string[], mayCall: boolean, mayPreview: boolean, shape: string}} Form
  */
 
 const actingField = "Act for"; // no parameter's name has a space
@@ -37,16 +38,18 @@ export function openForm(parent, object, method) {
   /** @param {boolean} dryRun */
   async function send(dryRun) {
     const mine = ++turn;
-    const {params, results} = shown;
+    const {params, results, shape} = shown;
     const texts = controlsOf(fields).map(control => control.value);
     const args = params.flatMap((p, i) => argumentsOf(p, texts[i]));
     isPreview = dryRun;
     showReport(result, {text: dryRun ? "Trying it ..." : "Calling ...", style: "dim"});
     const before = JSON.stringify([...typed]);
-    const a = await submit("call", {call: {object, method, args, as: texts.at(-1), dryRun}});
+    const a = await submit("call", {call: {object, method, args, as: texts.at(-1), dryRun, shape}});
+    if (a.changed) pollView();
     if (!dryRun && !a.problem && JSON.stringify([...typed]) === before) keepArguments(call, new Map());
     const report = a.problem ? problemReport(a) : dryRun ? previewReport(a.view) : {text: resultText(a.view, results)};
     if (mine === turn) showReport(result, report);
+    if (mine === turn && a.changed) isPreview = false; // so that the refusal outlasts the redraw
     result.scrollIntoView({block: "nearest"});
     if (!dryRun && (mine !== turn || !result.checkVisibility())) print(a.problem ? "error" : "out", `${call}: ${report.text}`);
   }
