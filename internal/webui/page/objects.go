@@ -75,13 +75,17 @@ func builtInName(o command.Object) string {
 
 // objectTraits decide what the page offers for an object.
 type objectTraits struct {
-	BuiltIn string `json:"builtIn"` // see builtInName
-	IsQueue bool   `json:"isQueue"`
+	BuiltIn string   `json:"builtIn"` // see builtInName
+	Views   []string `json:"views"`   // see viewsOf
 }
 
-func (k *objectCache) about(ctx context.Context, c *client.Client, name string) (objectTraits, error) {
-	_, o, err := k.object(ctx, c, name)
-	return objectTraits{builtInName(o), isQueue(o)}, err
+func (c *Console) about(ctx context.Context, name string) (objectTraits, error) {
+	_, o, err := c.catalog.object(ctx, c.client, name)
+	if err != nil {
+		return objectTraits{}, err
+	}
+	rights, err := c.rights(ctx)
+	return objectTraits{builtInName(o), viewsOf(rights, o)}, err
 }
 
 // objectList is one page of the objects that match a search.
@@ -93,15 +97,19 @@ type objectList struct {
 }
 
 type listedObject struct {
-	Name      string `json:"name"`
-	Prototype string `json:"prototype,omitempty"`
-	IsQueue   bool   `json:"isQueue,omitempty"`
+	Name      string   `json:"name"`
+	Prototype string   `json:"prototype,omitempty"`
+	Views     []string `json:"views"` // see viewsOf
 }
 
-// search lists the objects whose name or prototype contains text, ignoring case. An object
+// objects lists the objects whose name or prototype contains text, ignoring case. An object
 // with exactly that name comes first.
-func (k *objectCache) search(ctx context.Context, c *client.Client, text string, skip int) (objectList, error) {
-	d, err := k.current(ctx, c)
+func (c *Console) objects(ctx context.Context, text string, skip int) (objectList, error) {
+	d, err := c.catalog.current(ctx, c.client)
+	if err != nil {
+		return objectList{}, err
+	}
+	rights, err := c.rights(ctx)
 	if err != nil {
 		return objectList{}, err
 	}
@@ -120,7 +128,7 @@ func (k *objectCache) search(ctx context.Context, c *client.Client, text string,
 	skip = min(max(skip, 0), lastPage) // objects may have been dropped
 	listed := []listedObject{}
 	for _, o := range matches[skip:min(skip+objectsPerPage, len(matches))] {
-		listed = append(listed, listedObject{o.Name, o.Prototype, isQueue(*o)})
+		listed = append(listed, listedObject{o.Name, o.Prototype, viewsOf(rights, *o)})
 	}
 	return objectList{listed, skip, objectsPerPage, len(matches)}, nil
 }

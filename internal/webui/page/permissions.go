@@ -1,111 +1,92 @@
 package page
 
 import (
+	"cmp"
 	"context"
-	"sync"
+	"slices"
+	"sync/atomic"
 
-	"github.com/syncsh/syncsh/client"
+	"github.com/syncsh/syncsh/internal/access"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/wire"
 )
 
-// verdictsMax bounds the verdicts that are remembered.
-const verdictsMax = 1000
-
-// permissions finds out what the login may do, so that the page offers nothing else. Only administrators
-// can list permissions, so it sends requests that need one but can't have an effect. Nodes log every
-// denied request, so each verdict is remembered until a page is loaded.
+// permissions remembers the login's permissions until a page is loaded, so that the page offers nothing else.
 type permissions struct {
-	mu       sync.Mutex
-	verdicts map[string]bool
+	rights atomic.Pointer[access.Rights] // nil until they have been read
 }
 
-func (p *permissions) forget() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.verdicts = nil
-}
+func (p *permissions) forget() { p.rights.Store(nil) }
 
-// remember returns the verdict with the given key, and calls judge if there is none yet.
-func (p *permissions) remember(key string, judge func() (bool, error)) (bool, error) {
-	p.mu.Lock()
-	allowed, known := p.verdicts[key]
-	p.mu.Unlock()
-	if known {
-		return allowed, nil
+// rights returns the login's permissions.
+func (c *Console) rights(ctx context.Context) (access.Rights, error) {
+	if known := c.permissions.rights.Load(); known != nil {
+		return *known, nil
 	}
-	allowed, err := judge()
+	res, err := c.client.Exec(ctx, wire.OpQuery, wire.Stale, command.AppendPermissions(nil))
 	if err != nil {
-		return false, err
+		return nil, err
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.verdicts == nil || len(p.verdicts) >= verdictsMax {
-		p.verdicts = map[string]bool{}
+	values := codec.NewReader(res.Values)
+	texts := codec.List(&values, (*codec.Reader).String)
+	if err := values.End(); err != nil {
+		return nil, err
 	}
-	p.verdicts[key] = allowed
-	return allowed, nil
-}
-
-// probe reports whether a request gets past the check of its permission.
-func (c *Console) probe(ctx context.Context, op wire.Op, payload []byte) (bool, error) {
-	_, err := c.client.Exec(ctx, op, wire.Stale, payload)
-	if err != nil && !denied(err) && client.CodeOf(err) != client.CodeBadArgument {
-		return false, err
+	rights := access.Rights{{Right: access.Admin}}
+	if len(texts) > 0 { // a user has at least one permission, and a client that is no user may do everything
+		if rights, err = access.ParseRights(texts); err != nil {
+			return nil, err
+		}
 	}
-	return !denied(err), nil
+	c.permissions.rights.Store(&rights)
+	return rights, nil
 }
 
 // mayReadAll reports whether the login may read all objects, as a dry run of a call requires.
 func (c *Console) mayReadAll() bool { return c.monitor.denial() == "" }
 
-// mayDeploy reports whether the login may deploy and exec. It may then also call any method.
+// mayDeploy reports whether the login may deploy and exec.
 func (c *Console) mayDeploy(ctx context.Context) (bool, error) {
-	if !c.mayReadAll() {
-		return false, nil
-	}
-	return c.permissions.remember("deploy", func() (bool, error) {
-		return c.probe(ctx, wire.OpQuery, command.AppendExecQuery(nil, command.ExecReadOnly, "return", nil))
-	})
+	rights, err := c.rights(ctx)
+	return rights.Allow(access.Need{Right: access.Deploy}), err
 }
 
 // mayUse reports whether the login may call a replicated method, or run a query.
 func (c *Console) mayUse(ctx context.Context, o command.Object, m command.Method) (bool, error) {
-	if all, err := c.mayDeploy(ctx); all || err != nil {
-		return all, err
-	}
-	key := o.Name + ":" + m.Name + " of " + o.Prototype // a name may pass to another prototype
-	if m.Kind == command.Replicated {
-		return c.permissions.remember("call "+key, func() (bool, error) { return c.mayCall(ctx, o.Name, m.Name) })
-	}
-	if whole, err := c.mayRead(ctx, o); whole || err != nil {
-		return whole, err
-	}
-	return c.permissions.remember("query "+key, func() (bool, error) {
-		return c.probe(ctx, wire.OpQuery, command.AppendQuery(nil, o.Name, m.Name, invalidArgs))
-	})
+	rights, err := c.rights(ctx)
+	return allowsMethod(rights, o, m), err
 }
 
 // mayRead reports whether the login may read an object's state.
 func (c *Console) mayRead(ctx context.Context, o command.Object) (bool, error) {
-	if c.mayReadAll() {
-		return true, nil
-	}
-	return c.permissions.remember("read "+o.Name+" of "+o.Prototype, func() (bool, error) {
-		return c.probe(ctx, wire.OpQuery, command.AppendPageQuery(nil, command.PageQuery{Object: o.Name}))
-	})
+	rights, err := c.rights(ctx)
+	return rights.Reads(o.Name, prototypeOf(o)), err
 }
 
-// invalidArgs are arguments with which no method can run.
-var invalidArgs = codec.AppendBool(nil, false)
-
-// mayCall asks the node. A probe can't tell, because a permission by prototype is checked only when the call runs.
-func (c *Console) mayCall(ctx context.Context, object, method string) (bool, error) {
-	res, err := c.client.Exec(ctx, wire.OpQuery, wire.Stale, command.AppendCallable(nil, object, method))
-	if denied(err) {
-		return false, nil
+func allowsMethod(rights access.Rights, o command.Object, m command.Method) bool {
+	need := access.Need{Right: access.Read, Object: o.Name, Method: m.Name, Prototype: prototypeOf(o)}
+	if m.Kind == command.Replicated {
+		need.Right = access.Call
 	}
-	values := codec.NewReader(res.Values)
-	return err == nil && values.Len() == 1 && values.Bool(), err
+	return rights.Allow(need)
+}
+
+// prototypeOf returns the name by which a permission for @PROTOTYPE covers an object.
+func prototypeOf(o command.Object) string { return cmp.Or(o.Prototype, o.Name) }
+
+// viewsOf returns the views of an object that the permissions allow. The object opens on the first.
+func viewsOf(rights access.Rights, o command.Object) []string {
+	var views []string
+	isDenied := func(name string) bool {
+		m, exists := o.Method(name)
+		return exists && !allowsMethod(rights, o, m)
+	}
+	if isQueue(o) && !slices.ContainsFunc([]string{"qsize", "delayed"}, isDenied) && !(isDenied("list") && isDenied("details")) {
+		views = append(views, "jobs")
+	}
+	if rights.Reads(o.Name, prototypeOf(o)) {
+		views = append(views, "records", "timers")
+	}
+	return append(views, "methods", "source")
 }

@@ -1,5 +1,5 @@
-// Scripts that were edited but not deployed, and arguments that were typed but not sent. The browser stores them, so they
-// outlast syncsh web. Scripts also outlast the tab. Arguments don't, since they may be secrets.
+// Scripts that were edited but not deployed, and arguments and values that were typed but not sent. The browser stores
+// them, so they outlast syncsh web. Scripts also outlast the tab. The others don't, since they may be secrets.
 //
 // One address may serve other clusters and logins later, so each of those has drafts of its own.
 
@@ -57,28 +57,53 @@ export function dropDraft(name) {
 }
 
 /**
+ * @param {string} name
+ * @returns {any} what keepInTab has stored, or null
+ */
+function keptInTab(name) {
+  try {
+    return JSON.parse(sessionStorage.getItem(keyOf(name)));
+  } catch { // as in draftOf
+    return null;
+  }
+}
+
+/**
+ * keepInTab stores a value, or removes it if it is null. It reports whether that has succeeded.
+ * @param {string} name
+ * @param {any} value
+ */
+function keepInTab(name, value) {
+  try {
+    sessionStorage.removeItem(keyOf(name)); // if the new value doesn't fit, the old one must not return
+    if (value !== null) sessionStorage.setItem(keyOf(name), JSON.stringify(value));
+  } catch { // storage is blocked or full, so the value lasts as long as the page
+    return false;
+  }
+  return true;
+}
+
+/**
  * @param {string} call the object and its method
  * @returns {Map<string, string>} the texts of the method's form, by field
  */
-export function argumentsDraft(call) {
-  try {
-    return new Map(JSON.parse(sessionStorage.getItem(keyOf(call))));
-  } catch { // as in draftOf
-    return new Map();
-  }
-}
+export const argumentsDraft = call => new Map(keptInTab(call));
 
 /**
  * @param {string} call
  * @param {Map<string, string>} texts
  */
-export function keepArguments(call, texts) {
-  try {
-    sessionStorage.removeItem(keyOf(call)); // if the new texts don't fit, the old ones must not return
-    if (texts.size) sessionStorage.setItem(keyOf(call), JSON.stringify([...texts]));
-  } catch { // storage is blocked or full, so they last as long as the form
-  }
-}
+export const keepArguments = (call, texts) => keepInTab(call, texts.size ? [...texts] : null);
+
+/** @typedef {{origin: object, text: string, syntax: string}} TypedValue the text in the dialog, and its change's origin */
+
+const valueName = "value"; // the name of a call has a colon
+
+/** @returns {TypedValue | null} */
+export const valueDraft = () => keptInTab(valueName);
+
+/** @param {TypedValue | null} typed */
+export const keepValue = typed => keepInTab(valueName, typed);
 
 addEventListener("beforeunload", event => {
   if (unstored.size) event.preventDefault();

@@ -70,11 +70,11 @@ function listFrom(skip) {
   return pollObjects();
 }
 
-const homeOf = ({name, isQueue}) => ({view: isQueue ? "jobs" : "records", object: name});
+const homeOf = ({name, views}) => ({view: views[0], object: name});
 
-// openObject stays on the methods, the timers or the source, if one of those is shown.
+// openObject stays on the methods, the timers or the source, if one of those is shown and the login may see it.
 function openObject(object) {
-  const stays = place.object && place.view !== "jobs" && place.view !== "records";
+  const stays = place.object && place.view !== "jobs" && place.view !== "records" && object.views.includes(place.view);
   go(stays ? {view: place.view, object: object.name} : homeOf(object));
 }
 

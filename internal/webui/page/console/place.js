@@ -6,7 +6,7 @@
 import {patch, setText} from "./draw.js";
 import {number} from "./format.js";
 import {hasSecret} from "./session.js";
-import {$, act, input, make, over, world} from "./shared.js";
+import {$, act, input, make, over, restart, world} from "./shared.js";
 
 // The views by name. A view has:
 //   section   the id of its element
@@ -23,6 +23,25 @@ export let place = {view: "records", object: "", path: []};
 export let isLive = false; // a quorum has confirmed that the view is up to date
 let scrollTo = null; // where the first response for this place scrolls to
 let lastData = {view: "records", object: ""}; // where the button Data leads
+
+let allowed = {object: "", views: []}; // the views of the latest object that the login may see
+
+/**
+ * @param {string} object
+ * @param {string[]} views
+ */
+export function setViews(object, views) {
+  allowed = {object, views};
+}
+
+/**
+ * permitted returns a place, or else its object's first view if the login may not see that place.
+ * @param {{view: string, object: string}} to
+ */
+function permitted(to) {
+  const {object, views} = allowed;
+  return object && to.object === object && !views.includes(to.view) ? {view: views[0], object} : to;
+}
 
 const placeListeners = [];
 
@@ -55,7 +74,7 @@ export function go(to, {replace = false, state = null} = {}) {
 }
 
 addEventListener("popstate", () => {
-  if (hasSecret()) location.reload(); // syncsh was restarted, and its new address entered
+  if (hasSecret()) restart(); // syncsh was restarted, and its new address entered
   else showPlace();
 });
 
@@ -108,11 +127,11 @@ function showHeader() {
   $("parts").hidden = !object;
   const labels = object ? [object, ...path] : [view === "source" ? "New script" : "No object"];
   patch($("path"), labels.map((label, i) => ({label, to: tableAt({object, path: path.slice(0, i)})})), ({label, to}) =>
-    make("button", {disabled: !object, "data-navigates": "", onclick: () => go(to)}, label.length > 200 ? label.slice(0, 200) + "..." : label));
+    make("button", {disabled: !object, "data-navigates": "", onclick: () => go(permitted(to))}, label.length > 200 ? label.slice(0, 200) + "..." : label));
   input.placeholder = "?" + lastData.object;
 }
 
-for (const b of $("views").children) b.onclick = () => go(b.dataset.view === "records" ? lastData : {view: b.dataset.view});
+for (const b of $("views").children) b.onclick = () => go(b.dataset.view === "records" ? permitted(lastData) : {view: b.dataset.view});
 for (const b of $("parts").children) b.onclick = () => go({view: b.dataset.view, object: place.object});
 
 // poller returns a function that starts polling anew, and discards the responses that are
