@@ -154,6 +154,7 @@ func TestSearchIsRepeated(t *testing.T) {
 		r := startOutageRig(t, 3)
 		must(r.admin.ExecLua(t.Context(), `shop.orders[3] = nil`))
 		must(r.admin.ExecLua(t.Context(), `shop.orders[3] = {cents = 1}`)) // no node has stored that this is committed
+		time.Sleep(10 * time.Millisecond)                                  // until n1 has the entries, which a quorum can commit without it
 		r.killAll()
 		r.Restart(0)
 		r.startConsole()
