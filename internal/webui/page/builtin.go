@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/syncsh/syncsh/internal/builtin"
+	"github.com/syncsh/syncsh/internal/builtin/ledger"
 	"github.com/syncsh/syncsh/internal/codec"
 	"github.com/syncsh/syncsh/internal/command"
 	"github.com/syncsh/syncsh/internal/shell/records"
@@ -18,7 +19,7 @@ import (
 // bookkeeping has the fields that a built-in object keeps in a documented table for its own use. They are written
 // like builtin.Object.Times.
 var bookkeeping = map[string][]string{
-	"ledger": {"payments.*.r1", "payments.*.r2", "payments.*.prior", "payments.*.prior_to", "payments.*.replaces"},
+	ledger.Name: ledger.InternalColumns,
 }
 
 // presentBuiltIn marks the times in a grid of a built-in object, and removes its bookkeeping. It returns the number of

@@ -26,7 +26,7 @@ type step struct {
 	excuse string // why the application can't use the feature
 }
 
-var steps = slices.Concat(timerSteps, ledgerSteps, timeSteps, backupSteps, importSteps, clientSteps, trialSteps, convertSteps)
+var steps = slices.Concat(timerSteps, ledgerSteps, timeSteps, backupSteps, importSteps, clientSteps, trialSteps, convertSteps, consoleSteps)
 
 // An outcome is what a user sees of a command or a node.
 type outcome struct {
