@@ -11,8 +11,8 @@ import (
 // snapshot handles a client's request for a snapshot. It first issues a read, so that the
 // snapshot includes every acknowledged call. The read gets half of the request's time.
 //
-// Without a timeout, the read gets half of the default, and the writing as much as a backup's. But a
-// node that has no state yet would spend that time waiting for a leader.
+// If the request has no timeout, the read gets half of the default timeout, and the snapshot gets the
+// longest one. A node that has applied nothing keeps the default, since it would only wait for a leader.
 func (l *loop) snapshot(to replica.Replier, req wire.Request) {
 	timeoutMs := min(cmp.Or(req.TimeoutMs, replica.TimeoutDefaultMs), replica.TimeoutMaxMs)
 	if req.TimeoutMs == 0 && l.replica.Applied().Index > 0 {
