@@ -347,9 +347,9 @@ func (p *transcriptCluster) runControl(command string, a *transcriptMember, args
 func (p *transcriptCluster) startCluster(arg map[string]string) {
 	p.out.Reset()
 	p.members, p.ids, p.net, p.boots = map[ID]*transcriptMember{}, nil, nil, 0
-	p.cfg = Config{CompactKeepEntries: 1, CompactKeepBytes: 1, CompactHoldBytes: 1, SnapshotChunkBytes: 16, SnapshotChunksInflightMax: 2}
+	p.cfg = Config{CompactKeepEntries: 1, CompactKeepBytes: 1, CompactRetainBytes: 1, SnapshotChunkBytes: 16, SnapshotChunksInflightMax: 2}
 	for k, to := range map[string]*uint64{"append-bytes": &p.cfg.AppendBytesMax, "uncommitted-bytes": &p.cfg.UncommittedBytesMax,
-		"entry-bytes": &p.cfg.EntryBytesMax, "inflight-bytes": &p.cfg.InflightBytesMax, "hold-bytes": &p.cfg.CompactHoldBytes, "promise": &p.cfg.PromiseMs, "lease": &p.cfg.LeaseMs} {
+		"entry-bytes": &p.cfg.EntryBytesMax, "inflight-bytes": &p.cfg.InflightBytesMax, "hold-bytes": &p.cfg.CompactRetainBytes, "promise": &p.cfg.PromiseMs, "lease": &p.cfg.LeaseMs} {
 		if arg[k] != "" {
 			*to = parseNumber(arg[k])
 		}

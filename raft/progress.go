@@ -60,7 +60,7 @@ type progress struct {
 	refetchIndex Index
 	transfer     transfer
 	// backlogEnd is where the log ended when the latest transfer began. However fast the member
-	// is, it needs the entries between the snapshot and that index; see LimitHold.
+	// is, it needs the entries between the snapshot and that index; see LimitRetention.
 	backlogEnd Index
 }
 

@@ -167,7 +167,7 @@ func (w *world) fail(format string, args ...any) { panic(failure{fmt.Errorf(form
 
 func (w *world) boot(a *simMember, untrusted bool) {
 	cfg := Config{ID: a.id, Seed: w.rng.Uint64(), AppendBytesMax: 400, InflightMessagesMax: 4, InflightBytesMax: 2000, UncommittedBytesMax: 8000,
-		SnapshotChunkBytes: 16, SnapshotChunksInflightMax: 2, CompactKeepEntries: 3, CompactKeepBytes: 300, CompactHoldBytes: 1000}
+		SnapshotChunkBytes: 16, SnapshotChunksInflightMax: 2, CompactKeepEntries: 3, CompactKeepBytes: 300, CompactRetainBytes: 1000}
 	a.startedAt = w.nowMs
 	// Each member's clock runs at 0.9 to 1.1 times the real speed. Leases are safe as long as no
 	// clock runs more than 1.25 times as fast as another.
@@ -439,7 +439,7 @@ func (w *world) snapshot(a *simMember) {
 	meta := SnapshotMeta{Index: a.applied, Term: term, Config: c, Bytes: uint64(len(file))}
 	binary.BigEndian.PutUint64(meta.Sum[:], uint64(a.id)<<32|uint64(w.step))
 	w.keepFile(a, meta, file)
-	a.r.LimitHold(uint64(w.step%3)*500, uint64(1+w.step%5)*600)
+	a.r.LimitRetention(uint64(w.step%3)*500, uint64(1+w.step%5)*600)
 	a.r.Compact(meta)
 	w.eventCounts["compacted"]++
 }

@@ -52,7 +52,7 @@
 //   - What a link can't carry soon also waits outside the log (window.go), and a follower rejects a
 //     call for which its link's measured delay leaves no time (linkdelay.go). No entry is resent on a
 //     timeout: an empty append probes for loss (raft/append.go).
-//   - The hold keeps calls in the admission queues, and ends before one of them would fail (hold.go).
+//   - A standstill keeps calls in the admission queues, and ends before one of them would fail (standstill.go).
 //   - Deleted values leave the disk by ordinary compaction, on a schedule (expiry.go).
 //   - A clock report gives only bounds, since it may arrive late (clockbounds.go).
 //   - To keep ids increasing after a load, the leader skips indexes with long no-op entries (skip.go).

@@ -130,7 +130,7 @@ func (m *member) start(config raft.Configuration) {
 		Self: raft.Member{ID: m.id, Role: raft.Voter}, Seed: uint64(m.id) + m.c.lastRequestID, SnapshotEntries: m.c.snapshotEntries,
 		Runs: m.c.machineVersion,
 		Raft: raft.Config{ID: m.id, ElectionTicks: 30, HeartbeatTicks: 5, Seed: uint64(m.id) + m.c.lastRequestID,
-			CompactKeepEntries: 2, CompactHoldBytes: max(m.c.compactHoldBytes, 1), SnapshotChunkBytes: 256},
+			CompactKeepEntries: 2, CompactRetainBytes: max(m.c.compactHoldBytes, 1), SnapshotChunkBytes: 256},
 	}, m.store, rec, m.send, m)
 	must(err)
 }

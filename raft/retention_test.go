@@ -15,12 +15,12 @@ const (
 
 func newHoldingLeader(t *testing.T, stateBytes, logBytesMax uint64) holdingLeader {
 	config := Configuration{Members: []Member{{ID: 1, Role: Voter}, {ID: 2, Role: Learner}}}
-	cfg := Config{ID: 1, CompactKeepBytes: 1, CompactHoldBytes: 1, InflightMessagesMax: 1}
+	cfg := Config{ID: 1, CompactKeepBytes: 1, CompactRetainBytes: 1, InflightMessagesMax: 1}
 	r, err := New(cfg, Initial{HardState: HardState{Term: 1, Commit: 1}, Entries: []Entry{Bootstrap(config)}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.LimitHold(stateBytes, logBytesMax)
+	r.LimitRetention(stateBytes, logBytesMax)
 	l := holdingLeader{r, t}
 	l.drain()
 	l.acknowledge(2)
@@ -62,7 +62,7 @@ func (l holdingLeader) takeSnapshot() (compacted Index) {
 
 func (l holdingLeader) wantHeld(situation string, entries uint64) {
 	l.t.Helper()
-	if got := l.HeldBytes(); got != entries*heldEntryBytes {
+	if got := l.RetainedBytes(); got != entries*heldEntryBytes {
 		l.t.Errorf("%s: %d bytes are held, want %d", situation, got, entries*heldEntryBytes)
 	}
 }
@@ -92,8 +92,8 @@ func TestHoldForASilentFollowerEnds(t *testing.T) {
 func TestHoldGivesWay(t *testing.T) {
 	for cause, apply := range map[string]func(holdingLeader){
 		"new entries":     func(l holdingLeader) { l.write(11) },
-		"a smaller state": func(l holdingLeader) { l.LimitHold(1000, plenty) },
-		"little memory":   func(l holdingLeader) { l.LimitHold(0, plenty) },
+		"a smaller state": func(l holdingLeader) { l.LimitRetention(1000, plenty) },
+		"little memory":   func(l holdingLeader) { l.LimitRetention(0, plenty) },
 		"an erasure":      func(l holdingLeader) { l.Release(10) },
 	} {
 		l := newHoldingLeader(t, plenty, 30*heldEntryBytes)

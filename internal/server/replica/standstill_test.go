@@ -63,7 +63,7 @@ func TestHoldDelaysNoCallTwice(t *testing.T) {
 	o.processOutput()
 	ask(5, wire.Hold{Session: 8})
 	o.wantResponses()
-	if !o.r.holding() {
+	if !o.r.standsStill() {
 		t.Error("the second hold has not begun")
 	}
 }
