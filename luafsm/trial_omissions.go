@@ -29,6 +29,16 @@ type Omission struct {
 	Migrated    bool // the deploy raises the object's version
 	StartsFalse bool // init sets the field to false
 	Optional    bool // the schema declares the field as optional
+
+	methods []*method // of the prototype
+}
+
+// HasMethod reports whether a function is among the prototype's methods, wherever it is defined. The name of its first
+// parameter tells it from other functions on its line.
+func (o Omission) HasMethod(script string, line int, parameter string) bool {
+	return slices.ContainsFunc(o.methods, func(m *method) bool {
+		return m.script == script && m.line == line && m.fn != nil && m.proto.NumParameters > 0 && m.proto.DbgLocals[0].Name == parameter
+	})
 }
 
 // An OmissionKind says what init does.
@@ -73,7 +83,7 @@ func asInOthers(instances int) string {
 func (d *definition) omission(kind OmissionKind, name string, migrated bool, path ...string) Omission {
 	return Omission{
 		Kind: kind, Path: path, Name: name, Migrated: migrated,
-		Prototype: d.name, ObjectScript: d.script, Script: d.init.script, Line: d.init.line,
+		Prototype: d.name, ObjectScript: d.script, Script: d.init.script, Line: d.init.line, methods: d.order,
 	}
 }
 

@@ -2,6 +2,7 @@ package lint
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/yuin/gopher-lua/ast"
 
@@ -14,11 +15,23 @@ import (
 // A fieldPath has the keys that lead from a parameter to one of its fields.
 type fieldPath []string
 
-// computedKey stands for any key in a fieldPath.
+// computedKey stands for any key in a fieldPath. If the key is a parameter, the parameter's name follows.
 const computedKey = "\x00"
 
 func (p fieldPath) covers(keys fieldPath) bool {
-	return slices.EqualFunc(p, keys, func(a, b string) bool { return a == b || a == computedKey })
+	return slices.EqualFunc(p, keys, func(a, b string) bool { return a == b || strings.HasPrefix(a, computedKey) })
+}
+
+// given returns p for one call, whose arguments replace the keys that are parameters.
+func (p fieldPath) given(params []*local, arguments fieldPath) fieldPath {
+	p = slices.Clone(p)
+	for i, key := range p {
+		name, isComputed := strings.CutPrefix(key, computedKey)
+		if at := slices.IndexFunc(params, func(l *local) bool { return l.name == name }); isComputed && at >= 0 && at < len(arguments) {
+			p[i] = arguments[at]
+		}
+	}
+	return p
 }
 
 // A fieldRef is the value at a path below a parameter. It is zero for any other value.
@@ -46,7 +59,10 @@ type useKind uint8
 const (
 	assigned          useKind = iota + 1
 	updated                   // assigned the result of an operator, which may need the former value
+	setTrue                   // assigned that literal
+	setFalse                  // likewise
 	defaulted                 // read as x or LITERAL
+	comparedWithNil           // which tells nil from false
 	comparedWithFalse         // nil is then no substitute for false
 	passed                    // to the functions named callee
 )
@@ -59,11 +75,12 @@ type fieldUse struct {
 	script string
 	line   int
 
-	callee   string
-	position int // among the callee's parameters
+	callee    string
+	position  int       // among the callee's parameters
+	arguments fieldPath // each as a key
 }
 
-func (u fieldUse) assigns() bool { return u.kind == assigned || u.kind == updated }
+func (u fieldUse) assigns() bool { return u.kind <= setFalse }
 
 // fills reports whether u assigns a field when that field is nil.
 func (u fieldUse) fills() bool { return u.assigns() && slices.Equal(u.path, u.ifNil) }
@@ -116,30 +133,31 @@ func readFields(scripts []command.Script, cache scriptCache) *fieldReader {
 
 // expand appends the uses of a parameter, and those of the parameters that it is passed to.
 func (r *fieldReader) expand(all []fieldUse, param *local) []fieldUse {
-	var visit func(param *local, from fieldUse, calls int)
-	visit = func(param *local, from fieldUse, calls int) {
-		for _, use := range param.uses {
+	var visit func(params []*local, from fieldUse, calls int)
+	visit = func(params []*local, from fieldUse, calls int) {
+		for _, use := range params[from.position].uses {
 			if r.left--; r.left < 0 {
 				return
 			}
-			use.path = slices.Concat(from.path, use.path)
+			use.path = slices.Concat(from.path, use.path.given(params, from.arguments))
 			if use.ifNil == nil {
 				use.ifNil = from.ifNil
 			} else {
-				use.ifNil = slices.Concat(from.path, use.ifNil)
+				use.ifNil = slices.Concat(from.path, use.ifNil.given(params, from.arguments))
 			}
 			if use.kind != passed {
 				all = append(all, use)
 				continue
 			}
+			use.arguments = use.arguments.given(params, from.arguments)
 			for _, f := range r.byName[use.callee] {
 				if use.position < len(f.params) && calls < expandedCallsMax {
-					visit(f.params[use.position], use, calls+1)
+					visit(f.params, use, calls+1)
 				}
 			}
 		}
 	}
-	visit(param, fieldUse{}, 0)
+	visit([]*local{param}, fieldUse{}, 0)
 	return all
 }
 
@@ -148,7 +166,7 @@ func (r *fieldReader) expand(all []fieldUse, param *local) []fieldUse {
 func (c *checker) refOf(e ast.Expr) fieldRef {
 	var keys []string
 	for a, ok := e.(*ast.AttrGetExpr); ok && len(keys) < fieldDepthMax; a, ok = e.(*ast.AttrGetExpr) {
-		keys, e = append(keys, keyOf(a.Key)), a.Object
+		keys, e = append(keys, c.keyOf(a.Key)), a.Object
 	}
 	id, ok := e.(*ast.IdentExpr)
 	if !ok {
@@ -189,9 +207,14 @@ func (c *checker) iteratedRef(exprs []ast.Expr) fieldRef {
 	return fieldRef{}
 }
 
-func keyOf(e ast.Expr) string {
-	if key, ok := e.(*ast.StringExpr); ok {
-		return key.Value
+func (c *checker) keyOf(e ast.Expr) string {
+	switch e := e.(type) {
+	case *ast.StringExpr:
+		return e.Value
+	case *ast.IdentExpr:
+		if l := c.find(e.Value); l != nil && l.ref.param == l && !c.assigned[l.n] {
+			return computedKey + l.name
+		}
 	}
 	return computedKey
 }
@@ -257,6 +280,8 @@ func (c *checker) readStatement(s ast.Stmt) {
 			if a, ok := s.Lhs[i].(*ast.AttrGetExpr); ok {
 				c.nameFunction(a.Object, fieldName(a), s.Rhs[i])
 				c.readAssignment(c.refOf(a), s.Rhs[i], a.Key.Line())
+			} else {
+				c.nameFunction(nil, lastName(s.Lhs[i]), s.Rhs[i])
 			}
 		}
 		for _, target := range s.Lhs[min(len(s.Lhs), len(s.Rhs)):] { // they take the further results of a call
@@ -274,8 +299,12 @@ func (c *checker) readAssignment(target fieldRef, value ast.Expr, line int) {
 		return
 	case *ast.ArithmeticOpExpr, *ast.StringConcatOpExpr:
 		use.kind = updated
+	case *ast.TrueExpr:
+		use.kind = setTrue
+	case *ast.FalseExpr:
+		use.kind = setFalse
 	}
-	if c.replacesNilOf(value).is(target) {
+	if c.hasDefaultFor(value, target) {
 		use.ifNil = target.path
 	}
 	c.addUse(target, use)
@@ -286,6 +315,20 @@ func (c *checker) readAssignment(target fieldRef, value ast.Expr, line int) {
 			}
 		}
 	}
+}
+
+// hasDefaultFor reports whether e is "field or y", or is computed from that, as in (field or y) + 1.
+func (c *checker) hasDefaultFor(e ast.Expr, field fieldRef) bool {
+	var operands []ast.Expr
+	switch e := e.(type) {
+	case *ast.ArithmeticOpExpr:
+		operands = []ast.Expr{e.Lhs, e.Rhs}
+	case *ast.StringConcatOpExpr:
+		operands = []ast.Expr{e.Lhs, e.Rhs}
+	case *ast.FuncCallExpr:
+		operands = e.Args
+	}
+	return c.replacesNilOf(e).is(field) || slices.ContainsFunc(operands, func(e ast.Expr) bool { return c.hasDefaultFor(e, field) })
 }
 
 // replacesNilOf returns x if e is "x or y", or a variable with that value.
@@ -322,22 +365,49 @@ func (c *checker) readExpression(e ast.Expr) {
 	switch e := e.(type) {
 	case *ast.LogicalOpExpr:
 		if e.Operator == "or" && c.isLiteral(e.Rhs) {
-			c.addUse(c.refOf(e.Lhs), fieldUse{kind: defaulted})
+			c.readDefaulted(e.Lhs)
 		}
 	case *ast.RelationalOpExpr:
-		if _, ok := e.Rhs.(*ast.FalseExpr); ok {
-			c.addUse(c.refOf(e.Lhs), fieldUse{kind: comparedWithFalse})
-		} else if _, ok := e.Lhs.(*ast.FalseExpr); ok {
-			c.addUse(c.refOf(e.Rhs), fieldUse{kind: comparedWithFalse})
+		c.readComparison(e.Lhs, e.Rhs)
+		c.readComparison(e.Rhs, e.Lhs)
+	case *ast.TableExpr:
+		for _, f := range e.Fields {
+			if key, ok := f.Key.(*ast.StringExpr); ok {
+				c.nameFunction(nil, key.Value, f.Value)
+			}
 		}
 	case *ast.FuncCallExpr:
 		callee, args := lastName(e.Func), e.Args
 		if e.Receiver != nil {
 			callee, args = e.Method, append([]ast.Expr{e.Receiver}, args...)
 		}
+		keys := make(fieldPath, len(args))
 		for i, arg := range args {
-			c.addUse(c.refOf(arg), fieldUse{kind: passed, callee: callee, position: i})
+			keys[i] = c.keyOf(arg)
+			c.addUse(c.refOf(arg), fieldUse{kind: passed, callee: callee, position: i, arguments: keys})
 		}
+	}
+}
+
+// readDefaulted reads what precedes "or LITERAL": one value, or several as in x or y or 0.
+func (c *checker) readDefaulted(e ast.Expr) {
+	for range fieldDepthMax {
+		either, ok := e.(*ast.LogicalOpExpr)
+		if !ok || either.Operator != "or" {
+			break
+		}
+		c.addUse(c.refOf(either.Rhs), fieldUse{kind: defaulted})
+		e = either.Lhs
+	}
+	c.addUse(c.refOf(e), fieldUse{kind: defaulted})
+}
+
+func (c *checker) readComparison(e, with ast.Expr) {
+	switch with.(type) {
+	case *ast.NilExpr:
+		c.addUse(c.refOf(e), fieldUse{kind: comparedWithNil})
+	case *ast.FalseExpr:
+		c.addUse(c.refOf(e), fieldUse{kind: comparedWithFalse})
 	}
 }
 
@@ -378,9 +448,9 @@ func (c *checker) nilTest(e ast.Expr) (tested fieldRef, holds bool) {
 	case *ast.UnaryNotOpExpr:
 		tested, holds = c.nilTest(e.Expr)
 		return tested, !holds
-	case *ast.LogicalOpExpr:
+	case *ast.LogicalOpExpr: // "x and n > x" is a mere test, which skips a check
 		for _, operand := range []ast.Expr{e.Lhs, e.Rhs} {
-			if tested, holds = c.nilTest(operand); tested.param != nil && holds == (e.Operator == "or") {
+			if tested, holds = c.nilTest(operand); tested.param != nil && holds && e.Operator == "or" {
 				return tested, holds
 			}
 		}

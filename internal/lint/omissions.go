@@ -16,7 +16,7 @@ import (
 //   - it starts as false, and no code compares it with false;
 //   - the schema makes it optional;
 //   - a method reads it as self.x or LITERAL; or
-//   - a method assigns it when it is nil.
+//   - a method assigns it when it is nil, and not just to turn a switch back on.
 //
 // A mere test for nil is no excuse, since it may skip a check that new objects make.
 
@@ -100,7 +100,7 @@ func usesOf(o luafsm.Omission, all []luafsm.Omission, scripts []command.Script, 
 		case f.script == o.Script && f.expr.Line() == o.Line && (f.name == "init" || f.method == 0):
 			u.inInit = functions.expand(u.inInit, f.params[0])
 			lastLine = max(lastLine, f.expr.LastLine())
-		case f.isMethodOf(o.Prototype):
+		case f.isMethodOf(o.Prototype), o.HasMethod(f.script, f.expr.Line(), f.params[0].name):
 			u.inMethods = functions.expand(u.inMethods, f.params[0])
 		}
 	}
@@ -164,7 +164,12 @@ func (u *objectUses) excuses(o luafsm.Omission) bool {
 	if o.Optional || (o.StartsFalse && !u.has(comparedWithFalse, o.Path)) || u.has(defaulted, o.Path) {
 		return true
 	}
+	// "if not self.open then self.open = true end" turns a switch back on, which nil has turned off.
+	isSwitch := u.has(setFalse, o.Path) && !u.has(comparedWithNil, o.Path)
 	return slices.ContainsFunc(u.inMethods, func(use fieldUse) bool {
+		if isSwitch && use.kind == setTrue {
+			return false
+		}
 		return use.assigns() && use.ifNil != nil && use.path.covers(o.Path) && (use.fills() || u.fillsWithAnother(use))
 	})
 }
@@ -177,5 +182,5 @@ func (u *objectUses) has(kind useKind, path fieldPath) bool {
 // if not self.tags then self.tags, self.count = {}, 0 end.
 func (u *objectUses) fillsWithAnother(use fieldUse) bool {
 	fillsTested := func(other fieldUse) bool { return other.fills() && slices.Equal(other.path, use.ifNil) }
-	return use.kind == assigned && slices.ContainsFunc(u.missing, use.ifNil.covers) && slices.ContainsFunc(u.inMethods, fillsTested)
+	return use.kind != updated && slices.ContainsFunc(u.missing, use.ifNil.covers) && slices.ContainsFunc(u.inMethods, fillsTested)
 }

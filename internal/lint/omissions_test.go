@@ -23,6 +23,10 @@ function Bank.replicated:tick() end
 // An edited init is a risk exactly if the existing object would lack something that the code relies on.
 func TestEditedInit(t *testing.T) {
 	method := func(body string) string { return "function Bank.replicated:use(k) " + body + " end\n" }
+	const (
+		bump = "local function bump(t, key) t[key] = (t[key] or 0) + 1 end\n"
+		shut = "function Bank.replicated:shut() self.open = false end"
+	)
 	for _, c := range []struct {
 		version          int
 		init, more, want string
@@ -45,6 +49,14 @@ func TestEditedInit(t *testing.T) {
 		{1, "self.limit = 9", "local Other = object 'other'\nfunction Other.query:get() return self.limit or 9 end", "bank.limit"},
 		{1, "self.limit = 9", "local Page = {}\nfunction Page:size() return self.limit or 9 end", "bank.limit"},
 		{1, "self.paused, self.last = false, 0", method("if not self.paused then self.last = now() end"), "bank.last"},
+		{1, "self.limit = 9", bump + method("bump(self, 'paid')"), "bank.limit"},
+		{1, "self.limits.week = 9", bump + "local function note(t, key) bump(t, key) end " + method("note(self.limits, 'day')"), "bank.limits.week"},
+		{1, "self.limit = 9", method("if self.limit and k > self.limit then return end if self.limit then self.limit = self.limit - k end"), "bank.limit"},
+		{1, "self.limit = 9", method("if self.limit and k > self.limit then return end self.limit = k"), "bank.limit"},
+		{1, "self.open = true", method("if self.open then return end self.open = true") + shut, "bank.open"},
+		{1, "self.open = true", method("if not self.open then self.open = true end") + shut, "bank.open"},
+		{1, "self.fee = 5", method("return k(function(row) return row.fee or 0 end)"), "bank.fee"},
+		{1, "self.fee = 5", method("return k and self.fee or 0"), "bank.fee"},
 		{1, `after(60, "tick")`, "", "init sets a timer for bank:tick, but the existing object has none; raise the version"},
 		{2, "self.fee = 5", "function Bank:migrate() end", "bank.fee, but it is nil after the migration"},
 		{2, `after(60, "tick")`, "function Bank:migrate() end", "bank:tick, but the existing object has none; set it in migrate"},
@@ -70,6 +82,18 @@ func TestEditedInit(t *testing.T) {
 		{1, "self.tags, self.n = {}, 0", method("if self.tags == nil then self.tags, self.n = {}, 0 end"), ""},
 		{1, "self:setup()", method("if not self.tags then self:setup() end") + "function Bank.replicated:setup() self.tags, self.n = {}, 0 end", ""},
 		{1, "self.tags = {}", "local function setup(s) s.tags = {} end " + method("if not self.tags then setup(self) end"), ""},
+		{1, "self.tags = {}", "local Mixin = {}\nfunction Mixin:tag() self.tags = self.tags or {} end\nBank.replicated.tag = Mixin.tag", ""},
+		{1, "self.calls = 0", bump + method("bump(self, 'calls')"), ""},
+		{1, "self.limits.week = 0", bump + method("bump(self.limits, k)"), ""},
+		{1, "self.open = true", method("if self.open == nil then self.open = true end") + shut, ""},
+		{1, "self.ready, self.tags = true, {}", method("if not self.ready then self.ready, self.tags = true, {} end"), ""},
+		{1, "self.fee = 5", method("return k.fee or self.fee or 5"), ""},
+		{1, "self.fee = 5", method("return self.fee or k.fee or 5"), ""},
+		{1, "self.serial = 0", method("self.serial = (self.serial or self.paid) + 1"), ""},
+		{1, "self.best = 0", method("self.best = math.max(self.best or k, k)"), ""},
+		{1, "self.tags = {}", "local h = {fill = function(s) s.tags = s.tags or {} end} " + method("h.fill(self)"), ""},
+		{1, "self.tags = {}", "local fill fill = function(s) s.tags = s.tags or {} end " + method("fill(self)"), ""},
+		{1, "self.tags = {}", "Bank.replicated.tag = function(bank) bank.tags = bank.tags or {} end", ""},
 		{1, "self.limits.week = 0", method("self.limits[k] = (self.limits[k] or 0) + 1"), ""},
 	} {
 		m := machineWith(t, command.Script{Name: "bank.lua", Source: bankWith(1, "", "")}, util)
