@@ -17,7 +17,7 @@ local Milk = {
 
 ---@enum Sugar
 local Sugar =
-  {-1, 2.5}
+  {-1, 2.5, 0x1F}
 
 ---@class Cafe
 ---@field cups Size[]
@@ -34,7 +34,7 @@ func TestEnumIsAType(t *testing.T) {
 	r := newRig(t)
 	r.mustDeploy("cafe.lua", cafeScript)
 	for range 2 {
-		for _, accepted := range [][]any{{"s"}, {"l", "oat", -1}, {"l", "soy bean", 2.5}} {
+		for _, accepted := range [][]any{{"s"}, {"l", "oat", -1}, {"l", "oat", 31}, {"l", "soy bean", 2.5}} {
 			if res := r.call("cafe", "order", accepted...); res.Code != command.CodeOK {
 				t.Errorf("%v: %s", accepted, show(res))
 			}

@@ -2,6 +2,7 @@ package signature
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/syncsh/syncsh/internal/lazyregexp"
@@ -47,7 +48,7 @@ func (s *script) readEnums(source string) {
 	}
 }
 
-// An enumReader reads table constructors with the parser of annotations, whose literals are those of Lua.
+// An enumReader reads table constructors with the parser of annotations.
 type enumReader struct {
 	lines  []comment // the script's code, by line number
 	read   []bool
@@ -115,8 +116,16 @@ func (r *enumReader) key(p *parser) Type {
 	return key
 }
 
+// hexadecimal matches a numeral that Lua has, and annotations lack. A float holds 13 digits exactly.
+var hexadecimal = lazyregexp.New(`^0[xX][0-9a-fA-F]{1,13}\b`)
+
 func (r *enumReader) literal(p *parser) Type {
 	rest := p.rest()
+	if text := hexadecimal.FindString(rest); text != "" {
+		p.take(text)
+		n, _ := strconv.ParseInt(text, 0, 64)
+		return Type{Kind: Literal, Text: strconv.FormatInt(n, 10), Value: float64(n)}
+	}
 	// An annotation reads '"red"' as "red", which Lua doesn't.
 	isQuotedTwice := strings.HasPrefix(rest, `'"`) || strings.HasPrefix(rest, `"'`)
 	t := p.single()
