@@ -61,7 +61,7 @@ const (
 	updated                   // assigned the result of an operator, which may need the former value
 	setTrue                   // assigned that literal
 	setFalse                  // likewise
-	defaulted                 // read as x or LITERAL
+	defaulted                 // read as x or CONSTANT
 	comparedWithNil           // which tells nil from false
 	comparedWithFalse         // nil is then no substitute for false
 	passed                    // to the functions named callee
@@ -187,14 +187,14 @@ func (c *checker) refOf(e ast.Expr) fieldRef {
 type firstValue struct {
 	ref           fieldRef
 	replacesNilOf fieldRef // x, if the value is "x or y"
-	isLiteral     bool
+	isConstant    bool
 }
 
 func (c *checker) firstValueOf(e ast.Expr) firstValue {
 	if c.reader == nil {
 		return firstValue{}
 	}
-	return firstValue{c.refOf(e), c.replacesNilOf(e), c.isLiteral(e)}
+	return firstValue{c.refOf(e), c.replacesNilOf(e), c.isConstant(e)}
 }
 
 // iteratedRef returns the entries that a loop over pairs or ipairs visits.
@@ -346,25 +346,42 @@ func (c *checker) replacesNilOf(e ast.Expr) fieldRef {
 	return fieldRef{}
 }
 
-// isLiteral reports whether e is a literal, or a variable that only ever holds one.
-func (c *checker) isLiteral(e ast.Expr) bool {
+// isConstant reports whether e is a literal, a variable that only ever holds one, or a frozen field.
+func (c *checker) isConstant(e ast.Expr) bool {
 	switch e := e.(type) {
 	case *ast.IdentExpr:
 		l := c.find(e.Value)
-		return l != nil && l.isLiteral && !c.assigned[l.n]
+		return l != nil && l.isConstant && !c.assigned[l.n]
+	case *ast.AttrGetExpr:
+		return c.isFrozenField(e)
 	case *ast.UnaryMinusOpExpr:
-		return c.isLiteral(e.Expr)
+		return c.isConstant(e.Expr)
 	case *ast.ArithmeticOpExpr: // 24 * 3600
-		return c.isLiteral(e.Rhs) && c.isLiteral(e.Lhs)
+		return c.isConstant(e.Rhs) && c.isConstant(e.Lhs)
 	}
 	return literalType(e) != "" && literalType(e) != "nil"
+}
+
+// isFrozenField reports whether e names a field of a module, or of a table that the top level has constructed.
+func (c *checker) isFrozenField(e ast.Expr) bool {
+	for range fieldDepthMax {
+		if fieldName(e) != "" {
+			e = e.(*ast.AttrGetExpr).Object
+		}
+	}
+	id, ok := e.(*ast.IdentExpr)
+	if !ok {
+		return false
+	}
+	l := c.find(id.Value)
+	return c.moduleFieldOf(id).script != "" || (c.isConstant(id) && l.fn.outer == nil)
 }
 
 // readExpression precedes the walk of an expression.
 func (c *checker) readExpression(e ast.Expr) {
 	switch e := e.(type) {
 	case *ast.LogicalOpExpr:
-		if e.Operator == "or" && c.isLiteral(e.Rhs) {
+		if e.Operator == "or" && c.isConstant(e.Rhs) {
 			c.readDefaulted(e.Lhs)
 		}
 	case *ast.RelationalOpExpr:
@@ -389,7 +406,7 @@ func (c *checker) readExpression(e ast.Expr) {
 	}
 }
 
-// readDefaulted reads what precedes "or LITERAL": one value, or several as in x or y or 0.
+// readDefaulted reads what precedes "or CONSTANT": one value, or several as in x or y or 0.
 func (c *checker) readDefaulted(e ast.Expr) {
 	for range fieldDepthMax {
 		either, ok := e.(*ast.LogicalOpExpr)

@@ -15,7 +15,7 @@ import (
 //
 //   - it starts as false, and no code compares it with false;
 //   - the schema makes it optional;
-//   - a method reads it as self.x or LITERAL; or
+//   - a method reads it as self.x or CONSTANT; or
 //   - a method assigns it when it is nil, and not just to turn a switch back on.
 //
 // A mere test for nil is no excuse, since it may skip a check that new objects make.

@@ -56,6 +56,7 @@ func TestEditedInit(t *testing.T) {
 		{1, "self.open = true", method("if self.open then return end self.open = true") + shut, "bank.open"},
 		{1, "self.open = true", method("if not self.open then self.open = true end") + shut, "bank.open"},
 		{1, "self.fee = 5", method("return k(function(row) return row.fee or 0 end)"), "bank.fee"},
+		{1, "self.fee = 5", method("local given = {fee = k} return self.fee or given.fee"), "bank.fee"},
 		{1, "self.fee = 5", method("return k and self.fee or 0"), "bank.fee"},
 		{1, `after(60, "tick")`, "", "init sets a timer for bank:tick, but the existing object has none; raise the version"},
 		{2, "self.fee = 5", "function Bank:migrate() end", "bank.fee, but it is nil after the migration"},
@@ -83,6 +84,8 @@ func TestEditedInit(t *testing.T) {
 		{1, "self:setup()", method("if not self.tags then self:setup() end") + "function Bank.replicated:setup() self.tags, self.n = {}, 0 end", ""},
 		{1, "self.tags = {}", "local function setup(s) s.tags = {} end " + method("if not self.tags then setup(self) end"), ""},
 		{1, "self.tags = {}", "local Mixin = {}\nfunction Mixin:tag() self.tags = self.tags or {} end\nBank.replicated.tag = Mixin.tag", ""},
+		{1, "self.fee = 5", "local DEFAULTS = {fees = {card = 5}}\n" + method("return self.fee or DEFAULTS.fees.card"), ""},
+		{1, "self.rate = 5", "local util = require 'util'\n" + method("return self.rate or util.RATE"), ""},
 		{1, "self.calls = 0", bump + method("bump(self, 'calls')"), ""},
 		{1, "self.limits.week = 0", bump + method("bump(self.limits, k)"), ""},
 		{1, "self.open = true", method("if self.open == nil then self.open = true end") + shut, ""},
@@ -109,7 +112,7 @@ func TestEditedInit(t *testing.T) {
 	}
 }
 
-var util = command.Script{Name: "util.lua", Source: `local M = {}
+var util = command.Script{Name: "util.lua", Source: `local M = {RATE = 5}
 function M.prepare(_, state) if not state.tags then state.tags = {} end end
 function M.mix(O) function O.query:price() return self.fee or 5 end end
 return M`}
