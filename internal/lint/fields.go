@@ -1,6 +1,7 @@
 package lint
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -172,7 +173,7 @@ func (c *checker) refOf(e ast.Expr) fieldRef {
 	if !ok {
 		return fieldRef{}
 	}
-	l := c.find(id.Value)
+	l := cmp.Or(c.find(id.Value), c.selfNamed(id.Value))
 	if l == nil || (len(keys) > 0 && c.assigned[l.n]) {
 		return fieldRef{}
 	}
@@ -181,6 +182,14 @@ func (c *checker) refOf(e ast.Expr) fieldRef {
 		ref = ref.field(key)
 	}
 	return ref
+}
+
+// selfNamed returns self if the enclosing method belongs to the object with the given global name, and otherwise nil.
+func (c *checker) selfNamed(global string) *local {
+	if self := c.find("self"); self != nil && self.fn.object != nil && self.fn.object.name == global {
+		return self
+	}
+	return nil
 }
 
 // A firstValue describes what a variable is declared with.

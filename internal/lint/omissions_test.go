@@ -36,6 +36,8 @@ func TestEditedInit(t *testing.T) {
 		{1, "self.open = true", method("if self.open then self.open = false end"), "bank.open"},
 		{1, "self.limits.week = 50", "", "bank.limits.week"},
 		{1, "self.paused = false", method("return self.paused == false"), "bank.paused"},
+		{1, "self.paused = false", method("return bank.paused == false"), "bank.paused"},
+		{1, "self.fee = 5", method("return bank.fee or 5"), ""},
 		{1, "self:use()", method("self.fee = 5"), "bank.fee"},
 		{1, "self.approval = true", method("if not self.approval then self:welcome() end"), "bank.approval"},
 		{1, "self.fee = 5", method("if not self.paid then self.paid, self.fee = 0, 5 end"), "bank.fee"},
