@@ -82,6 +82,36 @@ func TestUnwantedCopiesRaiseNoAlarm(t *testing.T) {
 	}
 }
 
+// A bucketStore is a directory that counts as an object store, which an idle node doesn't list.
+type bucketStore struct{ Store }
+
+func (bucketStore) Location(name string) string { return "s3://bucket/" + name }
+
+// An idle node hears that another has a lower number for a while. The copies that expire meanwhile are not lost.
+func TestBrieflyLoweredKeepRaisesNoAlarm(t *testing.T) {
+	r, copies := newClusterWithCopies(t)
+	s := r.schedules[0]
+	s.Store = bucketStore{s.Store}
+	_, err := s.listBackups(t.Context())
+	r.check(err)
+	hear := func(keep string) {
+		status, err := s.Host.Status(t.Context())
+		r.check(err)
+		status.Members = append(status.Members, Member{ID: 7, Backup: &wire.BackupStatus{KeepPeriods: keep}})
+		s.step(t.Context(), status, r.now)
+	}
+	hear("daily=4")
+	hear("daily=2")
+	r.check(os.Remove(copies[0]))
+	r.check(os.Remove(copies[1]))
+	hear("daily=4")
+	_, err = s.listBackups(t.Context())
+	r.check(err)
+	if alarms := r.awaitSettled().Nodes[0].Alarms; len(alarms) > 0 {
+		t.Errorf("got the alarms %v", alarms)
+	}
+}
+
 // Copies from the future don't hide the loss of the real ones, apart from the oldest, which a clock's jump may cost.
 func TestLossesBesideCopiesFromTheFuture(t *testing.T) {
 	var files []File
