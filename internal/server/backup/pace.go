@@ -103,6 +103,21 @@ func (p *backupPace) retryNow() {
 	}
 }
 
+// refusalPatience is how long a store may refuse the end of the log before a new log begins. Nothing is uploaded meanwhile.
+const refusalPatience = 30 * time.Second
+
+// A refusalStreak tells a refusal that lasts from one that passes.
+type refusalStreak struct{ first, last time.Time }
+
+// note adds a refusal, and reports whether the streak has exhausted refusalPatience.
+func (s *refusalStreak) note(now time.Time) (isLasting bool) {
+	if now.Sub(s.last) > calmAfter {
+		s.first = now
+	}
+	s.last = now
+	return now.Sub(s.first) >= refusalPatience
+}
+
 // A pause spaces out an expensive remedy while it is needed again and again.
 type pause struct {
 	began  time.Time

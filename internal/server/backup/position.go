@@ -26,6 +26,7 @@ type view struct {
 	left          verdict  // on the last timeline that Tidy has found unfit
 	begun         Timeline // the last one that this node has begun
 	timelinePause pause    // began with that timeline
+	refusals      refusalStreak
 }
 
 // A position is what an uploader knows about its timeline. Coordinator.mu guards the fields after rival.

@@ -3,6 +3,7 @@ package backup
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io/fs"
 	"math"
@@ -141,7 +142,7 @@ func (c *Coordinator) examine(ctx context.Context, role role, files []File, t Ti
 	if len(chain) > 0 {
 		var isOwn bool
 		isOwn, why, err = c.compareEnd(ctx, at.timeline, chain[len(chain)-1])
-		if isRefused(err) {
+		if c.staysRefused(err) {
 			return at, err.Error(), nil
 		} else if isOwn || why != "" || err != nil {
 			return at, why, err
@@ -151,6 +152,15 @@ func (c *Coordinator) examine(ctx context.Context, role role, files []File, t Ti
 		why, err = c.compareBackup(ctx, at, files)
 	}
 	return at, why, err
+}
+
+// staysRefused reports whether the store won't hand out a file that resume needs. A brief refusal counts as an outage.
+func (c *Coordinator) staysRefused(err error) (stays bool) {
+	if !isRefused(err) {
+		return false
+	}
+	c.locked(func() { stays = errors.Is(err, ErrArchived) || c.refusals.note(c.Host.Now()) })
+	return stays
 }
 
 // continueAfter puts the position after a timeline's pieces. A timeline without any continues from its newest backup.
@@ -285,7 +295,7 @@ func (c *Coordinator) compareBackup(ctx context.Context, at *position, files []F
 	ctx, cancel := within(ctx, newest.Size)
 	defer cancel()
 	digest, err := checkStored(ctx, c.Store, newest.Name)
-	if isLost(err) || (err == nil && digest != *own) {
+	if isDamage(err) || c.staysRefused(err) || (err == nil && digest != *own) {
 		return unproven, nil
 	}
 	return "", err

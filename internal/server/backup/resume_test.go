@@ -88,7 +88,8 @@ func TestRunningCopiesSettle(t *testing.T) {
 	}
 }
 
-// A node that can't read the end of its log leaves it if the store refuses the piece, but not during an outage.
+// A node that can't read the end of its log leaves it if the piece is archived, or the store keeps refusing it. It stays
+// after an outage or a brief refusal.
 func TestUnreadableEnd(t *testing.T) {
 	failReads := func(h *testHost, err error) {
 		h.calls(3, 10)
@@ -102,14 +103,21 @@ func TestUnreadableEnd(t *testing.T) {
 		h.run(10 * time.Second)
 	}
 	archived := newTestHost(t)
-	failReads(archived, fs.ErrPermission)
+	failReads(archived, errors.Join(fs.ErrPermission, backup.ErrArchived))
 	archived.expectNewTimeline(2, "permission denied")
 
-	busy := newTestHost(t)
-	failReads(busy, errors.New("slow down"))
-	busy.hook = nil
-	busy.calls(6, 10)
-	busy.expect("2-10")
+	refused := newTestHost(t)
+	failReads(refused, fs.ErrPermission)
+	refused.run(30 * time.Second)
+	refused.expectNewTimeline(2, "permission denied")
+
+	for _, err := range []error{errors.New("slow down"), fs.ErrPermission} {
+		brief := newTestHost(t)
+		failReads(brief, err)
+		brief.hook = nil
+		brief.calls(6, 10)
+		brief.expect("2-10")
+	}
 }
 
 func TestShortListing(t *testing.T) {

@@ -230,7 +230,7 @@ func (s timelineStore) readAll(ctx context.Context, pieces []Piece, parallel int
 func isDamage(err error) bool { return errors.Is(err, persist.ErrDamage) }
 
 // isRefused reports whether the store has responded that it won't hand out a file, as for an archived one.
-// The log can't wait to see whether that passes. Both a directory and a bucket respond with fs.ErrPermission.
+// Both a directory and a bucket respond with fs.ErrPermission.
 func isRefused(err error) bool { return errors.Is(err, fs.ErrPermission) }
 
 // isLost reports whether a file is of no use to a restore at present.
