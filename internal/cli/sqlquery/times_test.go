@@ -35,6 +35,9 @@ func TestTimeOfTextIsNeverNull(t *testing.T) {
 		{"date(day, 'start of week', '+1 day') is null", `the modifier "start of week"`, "date(day, 'start of month', '+1 day')", `"2026-01-02"`},
 		{"date('02.01.2026')", `date can't read the time "02.01.2026"`, "date(iif(date('02.01.2026') is null, null, '02.01.2026'))", "null"},
 		{"strftime('%Y', 'soon', '+1 day')", `the time "soon"`, "strftime('%Y', '2026-01-31 09:30:00', '+1 day')", `"2026"`},
+		{"date('n/a', 'unixepoch')", "write iif(date(TIME, 'unixepoch') is null, null, TIME)", "date(iif(date(at, 'unixepoch') is null, null, at), 'unixepoch')", `"2026-01-02"`},
+		{"date(day, 'unixepoch')", "with 'unixepoch', it expects a number", "date(iif(date(day, 'unixepoch') is null, null, day), 'unixepoch')", "null"},
+		{"date('n/a', 'auto')", "write iif(date(TIME, 'auto') is null, null, TIME)", "date(iif(date(at, 'auto') is null, null, at), 'auto')", `"2026-01-02"`},
 		{"strftime('%B', day)", `the format "%B"`, "strftime('%m', day)", `"01"`},
 		{"timediff(day, 'today')", `timediff can't read the time "today"`, "timediff(day, day)", `"+0000-00-00 00:00:00.000"`},
 	} {
