@@ -90,3 +90,25 @@ tenant.set("public")
 		})
 	}
 }
+
+// The decimal module keeps one mutable object in a context variable, so a copy of the context would still share it.
+func TestThreadedJobsHaveTheirOwnDecimalContext(t *testing.T) {
+	const program = `import decimal, itertools
+from syncsh import Consumer
+ids, seen = itertools.count(1), []
+class Queue:
+    timeout = 60
+    def _run(self, *_):
+        return [{"value": 1, "id": (id := next(ids)), "tries": 1, "receipt": id}, False]
+def work(job):
+    seen.append(decimal.getcontext().prec)
+    decimal.getcontext().prec = 2
+    if len(seen) == 2: jobs.stop()
+jobs = Consumer(Queue(), "o", 3600)
+decimal.getcontext().prec = 9
+jobs.run(work)
+print(*seen, decimal.getcontext().prec)`
+	if out := runClient(t, writeRuntimes(t), "python3", program); out != "9 9 9" {
+		t.Errorf("two jobs and then the worker had the precisions %q, want 9 each time", out)
+	}
+}
