@@ -59,7 +59,8 @@ func (f *csvFile) trackNotes(cells []string) {
 	followsGap := previous > 0 && f.line > previous+1
 	isSparse := f.isSparse(cells)
 	isShort := len(cells) < named
-	isDashed := isDashed(cells)
+	hasNull := f.options.Null != "" && slices.Contains(cells, f.options.Null)
+	isDashed := isDashed(cells) && !hasNull
 	isApart := isShort || isDashed || (followsGap && !n.hadGap)
 	looksNew := !n.hadSparse && !f.options.NullIsEmpty // a database's rows may well end with nil
 	mayBeginNotes := isSparse && (isApart || looksNew)

@@ -157,3 +157,10 @@ func TestFinalNullsAreRows(t *testing.T) {
 		}
 	}
 }
+
+// A final row of missing values is no dashed line, even if dashes stand for them.
+func TestDashesMayStandForNil(t *testing.T) {
+	o := Options{Null: "---"}
+	checkRows(t, []rowsCase{{"a,b\nx,---\n---,---\n", o, `[{"a":"x"}]`}})
+	followAdvice(t, "a,b\nx,---\n-----,-----\n", o, "--last-line 2")
+}
