@@ -79,3 +79,14 @@ func TestColumnsNameAFileWithoutAHeader(t *testing.T) {
 		t.Errorf("got %s, want the first row with a number", got)
 	}
 }
+
+// Without a header, a file may begin with a cell that looks like JSON.
+func TestFirstCellMayLookLikeJSON(t *testing.T) {
+	const file = "[warn]\tdisk\n[info]\tstart\n"
+	o := Options{Columns: []string{"level", "text"}}
+	if got := readRows(strings.NewReader(file), o); !strings.Contains(got, "pass --format csv") {
+		t.Errorf("got %s, want advice for --format", got)
+	}
+	o.Format = CSV
+	checkRows(t, []rowsCase{{file, o, `[{"level":"[warn]","text":"disk"}] [{"level":"[info]","text":"start"}]`}})
+}
