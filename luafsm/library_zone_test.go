@@ -62,3 +62,14 @@ func TestTimeRefusesAZone(t *testing.T) {
 	r.rollBack(tokyoScript)
 	r.expectZoneRefused("after a rollback", false)
 }
+
+// A call such as cron.find or assert passes on a second result, which its caller doesn't mean as a zone.
+func TestTimeExplainsASecondResult(t *testing.T) {
+	r := rigAt(t, MachineVersion)
+	for call, want := range map[string]string{
+		`time.date(nil, "bad schedule")`:        "number expected, got nil",
+		`time.format(assert(0, "no due date"))`: `got "no due date"`,
+	} {
+		r.mustRefuse(command.AppendExec(nil, `local time = require("syncsh.time") return `+call, args()), want)
+	}
+}
