@@ -73,20 +73,35 @@ func describeTrial(t testing.TB, trial Trial) string {
 	return fmt.Sprintln(result.Code, result.Message, show(result), trial.Preview, trial.Omissions, trial.Risks, trial.Unbuilt, trial.Rollback)
 }
 
+type forkCase struct {
+	name    string
+	rows    int
+	prepare func(r *rig) // may be nil
+	deploy  []byte
+	want    string // a part of the report
+}
+
 // A trial on a fork reports what the machine itself would have. Calls overwrite every row before the fork runs, and
 // continue while it does, so a read of the live state changes the report, or alerts the race detector.
 func TestSlowTrialReportsAsTheMachineWould(t *testing.T) {
 	const (
 		few, many = 300, quickTrialEntries + 500
 		byN       = `indexes = {rows = {by_n = {"n", unique = true}}}`
+		converts  = byN + `, convert = {rows = {[2] = function(row) row.n = row.n + row.at.due * 1000 return row end}}`
 	)
-	for _, c := range []struct {
-		name    string
-		rows    int
-		prepare func(r *rig)
-		deploy  []byte
-		want    string
-	}{
+	converted := func(name string, rows int, options, body, want string) forkCase {
+		deploy := migrationOfStock(converts+options, slowLoop+body)
+		c := forkCase{name: name, rows: rows, deploy: deploy, want: want}
+		if rows == many {
+			c.prepare = func(r *rig) { r.buildFor(deploy) }
+		}
+		return c
+	}
+	for _, c := range []forkCase{
+		converted("a conversion in one step", few, "", `self.first = self.rows[1].n`, "501001"),
+		converted("a finished conversion", many, `, schema = "Stock"`, `self.rows[1].n = self.rows[2].n + 1`, "502003"),
+		converted("a duplicate after a conversion", many, "", `self.rows[2].n = self.rows[1].n`, "by_n"),
+		converted("a mismatch after a conversion", few, `, schema = "Stock"`, `self.rows[2].at.due = "x"`, "stock.rows[2].at.due"),
 		{name: "rewritten rows", rows: few, want: "timer: stock:ring",
 			deploy: migrationOfStock("", slowLoop+`for _, row in pairs(self.rows) do row.m = row.n % 3 end after(5, "ring", 1) emit("moved")`)},
 		{name: "a late error", rows: few, want: `"due":501`,
@@ -204,15 +219,4 @@ func TestSlowTrialOnlyEstimatesTheQuota(t *testing.T) {
 	if result := decodeResult(t, trial.Result); !overQuota(result) || !trial.Estimated {
 		t.Errorf("got %s, estimated %v; want an estimated refusal", show(result), trial.Estimated)
 	}
-}
-
-func TestTrialOfAConversionNeedsNoFork(t *testing.T) {
-	r := newPurseRig(t, purse{version: 1})
-	deploy := purse{version: 2, convert: inCents, migrate: slowLoop + "self.done = true"}.deploy()
-	r.buildFor(deploy)
-	trial, slow := r.m.TryUnlessSlow(deploy, r.clock, true)
-	if slow != nil {
-		t.Fatal("the trial has moved to a fork")
-	}
-	r.expectPart("the trial", describeTrial(t, trial), "done")
 }
