@@ -2,17 +2,10 @@ package dryrun
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/syncsh/syncsh/internal/command"
 )
-
-// lacksMemory reports whether the node has stopped a dry run for lack of memory.
-func lacksMemory(err error) bool {
-	refusal, ok := errors.AsType[*command.Error](err)
-	return ok && refusal.Message == command.NoMemoryForTrial
-}
 
 // tryOnlyOnCopy is Deploy for a node that has refused its part of the dry run.
 func (d deployer) tryOnlyOnCopy(ctx context.Context, scripts []command.Script, refusal error) ([]string, uint64, error) {
@@ -22,6 +15,8 @@ func (d deployer) tryOnlyOnCopy(ctx context.Context, scripts []command.Script, r
 		return nil, 0, ctx.Err()
 	case err != nil:
 		return nil, 0, err
+	case trial.Untried != "" && d.options.Unasked:
+		return []string{Untried + "the node has too little free memory, and " + trial.Untried}, 0, nil
 	case trial.Untried != "":
 		return nil, 0, fmt.Errorf("%w\nThis host could not try it either: %s", refusal, trial.Untried)
 	}
