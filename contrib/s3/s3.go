@@ -3,7 +3,7 @@
 //
 //	import _ "github.com/syncsh/syncsh/contrib/s3"
 //
-// Programs that don't import it don't link an S3 client. docs/BACKUP.md lists the settings.
+// Programs that don't import it don't link an S3 client. docs/reference/BACKUP.md lists the settings.
 package s3
 
 import (

@@ -7,7 +7,7 @@ import (
 )
 
 func TestAlarmsAreDocumented(t *testing.T) {
-	manual, err := os.ReadFile("../../docs/MONITORING.md")
+	manual, err := os.ReadFile("../../docs/reference/ALARMS.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -15,7 +15,7 @@ func TestAlarmsAreDocumented(t *testing.T) {
 	table, _, _ = strings.Cut(table, "\n## ")
 	for name := range AlarmRemedies {
 		if !strings.Contains(table, "`"+name+"`") {
-			t.Errorf("MONITORING.md does not list the alarm %s", name)
+			t.Errorf("ALARMS.md does not list the alarm %s", name)
 		}
 	}
 }

@@ -37,7 +37,7 @@ func mockSources(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// The sources are tried in the order that BACKUP.md gives.
+// The sources are tried in the order that docs/reference/BACKUP.md gives.
 func TestOrderOfSources(t *testing.T) {
 	mock := httptest.NewServer(http.HandlerFunc(mockSources))
 	defer mock.Close()

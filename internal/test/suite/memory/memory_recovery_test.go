@@ -12,7 +12,7 @@ import (
 	"github.com/syncsh/syncsh/internal/wire/wiretest"
 )
 
-// TestNodesThatDieAtEachStart follows that section of docs/TROUBLESHOOTING.md on three voters. They run a large chunk,
+// TestNodesThatDieAtEachStart follows that section of docs/reference/ALARMS.md on three voters. They run a large chunk,
 // and then restart with too little memory to replay it. The state fills over 75 % of the smaller quota, so the default
 // that more memory has raised does not fall back.
 func TestNodesThatDieAtEachStart(t *testing.T) {
