@@ -5,6 +5,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"maps"
 	"os"
 	"regexp"
 	"slices"
@@ -46,8 +47,10 @@ func TestPageIsFresh(t *testing.T) {
 	var b bytes.Buffer
 	b.WriteString(readPageIntro(t))
 	d := describeBuiltins(t)
+	signatures := signature.Read(&d)
 	for _, o := range d.Objects {
 		writeSection(&b, o, d)
+		writeOptions(&b, o, signatures)
 	}
 	const page = "../docs/reference/OBJECTS.md"
 	if *update {
@@ -71,7 +74,7 @@ var models = map[string]string{"pqueue": "queue", "semaphore": "rwlock"}
 func writeSection(b *bytes.Buffer, o command.Object, d command.Description) {
 	fmt.Fprintf(b, "\n## %s\n\n%s\n\n| method | what it does |\n|---|---|\n", o.Name, relink(paragraphs(signature.Text(o.Doc))))
 	model, _ := d.Object(models[o.Name])
-	var shared, timers []string
+	var shared []string
 	for _, kind := range []command.MethodKind{command.Replicated, command.QueryOnly, command.Local} {
 		var rows []string
 		for _, m := range o.Methods {
@@ -83,7 +86,7 @@ func writeSection(b *bytes.Buffer, o command.Object, d command.Description) {
 			modelHead, modelText := cells(inModel)
 			switch {
 			case strings.Contains(text, "Called by a timer."):
-				timers = append(timers, "`"+m.Name+"`")
+				// The introduction says that these are left out.
 			case text != modelText:
 				rows = append(rows, fmt.Sprintf("| `%s` | %s |\n", head, text))
 			case strings.ReplaceAll(head, o.Name+".", model.Name+".") != modelHead:
@@ -103,9 +106,38 @@ func writeSection(b *bytes.Buffer, o command.Object, d command.Description) {
 	default:
 		fmt.Fprintf(b, "\nAs in [`%s`](#%[1]s): %s.\n", model.Name, strings.Join(shared, ", "))
 	}
-	if len(timers) > 0 {
-		fmt.Fprintf(b, "\nTimers call %s.\n", strings.Join(timers, " and "))
+}
+
+// writeOptions lists the fields of each class that an object's methods take as a parameter.
+func writeOptions(b *bytes.Buffer, o command.Object, signatures *signature.Signatures) {
+	classes := map[string][]signature.Field{}
+	for _, m := range o.Methods {
+		for _, p := range signatures.Of(o.Name, m).Params {
+			if class := signatures.Types.Resolve(p.Type); p.Type.Kind == signature.Named && class.Kind == signature.Record {
+				classes[class.Text] = class.Fields
+			}
+		}
 	}
+	for _, name := range slices.Sorted(maps.Keys(classes)) {
+		var fields []string
+		for _, f := range classes[name] {
+			fields = append(fields, describeField(f))
+		}
+		fmt.Fprintf(b, "\n`%s` has %s.\n", name, strings.Join(fields, ", "))
+	}
+}
+
+// describeField returns a field's declaration, followed by its comment in parentheses.
+func describeField(f signature.Field) string {
+	name := f.Name
+	if f.Optional {
+		name += "?"
+	}
+	text := fmt.Sprintf("`%s: %s`", name, f.Type)
+	if f.Doc != "" {
+		text += " (" + f.Doc + ")"
+	}
+	return text
 }
 
 // hasMethodsOf reports whether an object has every method of the model.
