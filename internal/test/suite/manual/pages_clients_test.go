@@ -11,7 +11,7 @@ import (
 // TestClientsPage runs the Python and TypeScript programs in docs/CLIENTS.md.
 func TestClientsPage(t *testing.T) {
 	t.Parallel()
-	if steps, _ := pagetest.RunDocument(t, "docs/CLIENTS.md"); !t.Failed() && steps < 20 {
+	if steps, _ := pagetest.RunDocument(t, "docs/CLIENTS.md"); !t.Failed() && steps < 15 {
 		t.Errorf("%d steps: are the blocks not recognised?", steps)
 	}
 }

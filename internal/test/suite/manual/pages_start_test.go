@@ -47,3 +47,15 @@ func TestTutorial(t *testing.T) {
 		t.Errorf("%d steps and %d nodes: are the blocks not recognised?", steps, nodes)
 	}
 }
+
+// TestLaterPage runs a job in a worker of each language, and a spec of two months of renewals.
+func TestLaterPage(t *testing.T) {
+	t.Parallel()
+	runWithOneNode(t, "docs/LATER.md", 15)
+}
+
+// TestMoneyPage repeats, declines, holds, refunds and undoes payments.
+func TestMoneyPage(t *testing.T) {
+	t.Parallel()
+	runWithOneNode(t, "docs/MONEY.md", 15)
+}
