@@ -3,6 +3,7 @@ package upgrade
 // This file has the commands with which the steps use an oldApplication.
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -43,6 +44,31 @@ func run(cmd *exec.Cmd) outcome {
 
 // try runs a command that may fail.
 func (app *oldApplication) try(args ...string) outcome { return run(app.c.Command(args...)) }
+
+// tryReleased is like try, with the last release's command.
+func (app *oldApplication) tryReleased(args ...string) outcome {
+	cmd := app.c.Command(args...)
+	cmd.Path = nodetest.LastRelease(app.c.T)
+	return run(cmd)
+}
+
+// newName returns a name that no object has.
+func (app *oldApplication) newName(prefix string) string {
+	app.names++
+	return fmt.Sprint(prefix, app.names)
+}
+
+// exec runs a chunk, and returns its index.
+func (app *oldApplication) exec(chunk string) string {
+	app.c.T.Helper()
+	return app.c.Syncsh("exec", chunk+" return index()")
+}
+
+// await waits until an expression of client Lua is true.
+func (app *oldApplication) await(condition string) {
+	app.c.T.Helper()
+	app.c.Await(condition, func() bool { return app.c.Syncsh("eval", condition) == "true" })
+}
 
 // quietly runs a command that must succeed without a warning.
 func (app *oldApplication) quietly(args ...string) {

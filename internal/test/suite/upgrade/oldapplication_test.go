@@ -26,7 +26,7 @@ type oldApplication struct {
 	oldLedger int    // the version of the last release's ledger
 	inventory string // what the application had stored before the upgrade
 	refusals  int    // the sales that checkAnswers has attempted
-	instances int    // the ledgers that withBooks has created
+	names     int    // how many newName has returned
 	upgraded  bool   // the nodes and the command run this build
 
 	// A client of the last release that keeps its session through the upgrade.

@@ -1,5 +1,5 @@
 package upgrade
 
 var backupSteps = []step{
-	{feature: "a lifecycle rule or a job that deletes", excuse: "it needs backups from earlier days; TestLostCopyRaisesAnAlarm follows the alarm's advice"},
+	{feature: "a lifecycle rule or a job that deletes", excuse: "it needs backups from earlier days; see TestLostCopyRaisesAnAlarm and TestUnwantedCopiesRaiseNoAlarm"},
 }

@@ -2,12 +2,13 @@ package upgrade
 
 import "fmt"
 
+const openBooks = `local books = object(%q, "ledger")
+books:open("ann") books:open("bob") books:deposit("ann", 100, "top-up")
+`
+
 // withBooks runs client Lua on a new instance of the ledger, named books, in which Ann has 100.
 func withBooks(app *oldApplication, code string) outcome {
-	app.instances++
-	return app.try("eval", fmt.Sprintf(`local books = object("books%d", "ledger")
-books:open("ann") books:open("bob") books:deposit("ann", 100, "top-up")
-%s`, app.instances, code))
+	return app.try("eval", fmt.Sprintf(openBooks, app.newName("books"))+code)
 }
 
 // ledgerStep is a step whose feature and advice each need only some calls of a ledger.
@@ -22,13 +23,9 @@ func ledgerStep(feature, advice, use, symptom, follow string) step {
 const (
 	holdRoom   = `books:hold("ann", "bob", 10, "room", {timeout = 3600}) `
 	refundSale = `books:transfer("ann", "bob", 10, "sale", {tag = "tea"}) books:refund("sale", 4, "back") `
-	needsUndo  = "an undo would change the inventory; see "
 )
 
 var ledgerSteps = []step{
-	{feature: "`undo --amend` |", excuse: needsUndo + "TestReleasedUndoErasesNoPaymentOfTheNewLedger"},
-	{feature: "`--amend` for a mistake", excuse: needsUndo + "TestAmendIsRefusedForOlderMistakes"},
-	{feature: "a corrected run that repeats", excuse: needsUndo + "TestCorrections"},
 	ledgerStep("the same hold under the same key", "call `ledger:reuse(key)` first",
 		holdRoom+`books:void("room") `+holdRoom, "key_reversed",
 		holdRoom+`books:void("room") books:reuse("room") `+holdRoom+`assert(books:available("ann") == 90)`),
@@ -41,24 +38,22 @@ var ledgerSteps = []step{
 	ledgerStep("`close` on the payee", "capture or void the hold first",
 		holdRoom+`books:close("bob")`, "is the payee of a hold",
 		holdRoom+`books:void("room") books:close("bob")`),
-	{feature: "a ledger with open holds", excuse: "a full quota would fail the other steps; the deploy's error names state_bytes"},
-	{feature: "an undo of many payments", excuse: needsUndo + "TestCorrections"},
+	{feature: "a ledger with open holds", excuse: "a full quota would fail the other steps; see TestDeployOfALedgerAtAFullQuota"},
 	ledgerStep("a report that subtracts refunds", "`refund_tag` in place of `tag`",
 		refundSale+`print("tag " .. tostring(books.payments.back.tag))`, "tag nil",
 		refundSale+`assert(books.payments.back.refund_tag == "tea" and books.payments.sale.refunded == 4)`),
 	ledgerStep("`refunded` (", "expect it to include a reversal",
 		refundSale+`books:reverse("sale") print("refunded " .. books.payments.sale.refunded)`, "refunded 10",
 		refundSale+`books:reverse("sale") assert(books.payments.sale.refunded == 10)`),
-	{feature: "`count(*)` on `payments`", excuse: needsUndo + "TestWrongPriceIsRepairedUnderTraffic"},
-	{feature: "the keys of `payments`", excuse: needsUndo + "TestCorrections"},
 	ledgerStep("the ledger's refusal of an amount of 0", "check that yourself",
 		`print("accepted " .. tostring((pcall(books.deposit, books, "ann", 0, "nothing"))))`, "accepted true",
 		`books:deposit("ann", 0, "nothing") assert(books:known("nothing") and books:balance("ann") == 100)`),
-	{feature: "many voided or expired holds", excuse: "it needs a full quota; see TestHoldsEndAtAFullQuota and TestEndedHoldsExpire"},
-	{feature: "`changes` in the JSON of `undo`", excuse: needsUndo + "TestCorrections"},
+	ledgerStep("many voided or expired holds", "in the option `keys`",
+		holdRoom+`books:void("room") print("kept " .. books.kept)`, "kept 2",
+		holdRoom+`books:void("room") books:configure({keys = 2})
+assert(not pcall(books.deposit, books, "ann", 1, "tip"))
+books:configure({keys = 3}) books:deposit("ann", 1, "tip")`),
 	ledgerStep("the field `ledger.last`", "read `ledger.newest`",
 		`print("last " .. tostring(select(2, pcall(function() return books.last end)) == 2))`, "last false",
 		`assert(books.newest == 2)`),
-	{feature: "an undo of a wrong `key_ttl`", excuse: needsUndo + "TestCorrections"},
-	{feature: "an undo after which a row's firing", excuse: needsUndo + "TestUndoOfDeadlines"},
 }

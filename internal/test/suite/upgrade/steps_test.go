@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
@@ -23,10 +24,10 @@ type step struct {
 	// follow takes the step, and checks that the feature works. For a step marked "first", it runs under both releases.
 	follow func(*oldApplication)
 
-	excuse string // why the application can't use the feature
+	excuse string // why the application can't use the feature, and which test follows the advice instead
 }
 
-var steps = slices.Concat(timerSteps, ledgerSteps, timeSteps, backupSteps, importSteps, clientSteps, trialSteps, convertSteps, consoleSteps)
+var steps = slices.Concat(timerSteps, migrationSteps, ledgerSteps, undoSteps, timeSteps, backupSteps, importSteps, clientSteps, trialSteps, convertSteps, consoleSteps)
 
 // An outcome is what a user sees of a command or a node.
 type outcome struct {
@@ -89,5 +90,22 @@ func TestChangelogStepsAreFollowed(t *testing.T) {
 	}
 	if len(steps) != len(rows) {
 		t.Errorf("the tests have %d steps, and the changelog has %d", len(steps), len(rows))
+	}
+}
+
+// An excuse names the tests that follow its advice, and those exist.
+func TestExcusesNameTests(t *testing.T) {
+	testName := regexp.MustCompile(`\bTest[A-Z]\w*`)
+	for _, s := range steps {
+		names := testName.FindAllString(s.excuse, -1)
+		if s.excuse != "" && len(names) == 0 {
+			t.Errorf("%s: the excuse names no test", s.feature)
+		}
+		for _, name := range names {
+			search := exec.Command("git", "-C", nodetest.Root, "grep", "-qF", "func "+name+"(", "--", "*_test.go")
+			if err := search.Run(); err != nil {
+				t.Errorf("%s: can't find %s: %v", s.feature, name, err)
+			}
+		}
 	}
 }

@@ -1,13 +1,17 @@
 package upgrade
 
 import (
+	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/syncsh/syncsh/internal/test/effort"
 )
 
 // An application of the last release is upgraded by following UPGRADING.md and the changelog's "When
-// you upgrade". Each step works, and doctor then lists no script with old rules.
+// you upgrade". Each step works, and so does doctor's advice for the scripts with old rules.
 func TestUpgradeApplicationOfRelease(t *testing.T) {
+	effort.Rotate(t, 2)
 	app := startOldApplication(t)
 	c := app.c
 	eachStep(t, func(s step, r row) {
@@ -28,6 +32,9 @@ func TestUpgradeApplicationOfRelease(t *testing.T) {
 
 	eachStep(t, func(s step, _ row) { s.follow(app) })
 	c.Syncsh("deploy", app.script)
+	for _, listed := range regexp.MustCompile(`rules (\S+\.lua):`).FindAllStringSubmatch(app.try("doctor").text, -1) {
+		app.quietly("deploy", app.path(listed[1]))
+	}
 	if report := app.try("doctor"); strings.Contains(report.text, ".lua") {
 		t.Errorf("doctor lists a script:\n%s", report.text)
 	}
@@ -39,6 +46,7 @@ func TestUpgradeApplicationOfRelease(t *testing.T) {
 // The same application gets the new binary, and none of the changelog's steps. Nothing that it has stored is
 // lost, in the cluster or in its backups. Whatever no longer works says why, unless its step is marked as silent.
 func TestUnpreparedUpgradeOfApplicationOfRelease(t *testing.T) {
+	effort.Rotate(t, 2)
 	app := startOldApplication(t)
 	c := app.c
 	app.upgrade(c.Nodes...)

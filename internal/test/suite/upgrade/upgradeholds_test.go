@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"fmt"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -89,6 +90,30 @@ func TestDeployOfAHeldLedgerOfRelease(t *testing.T) {
 	c.Syncsh("timers", "retry", hold)
 	c.Syncsh("deploy", "ledger")
 	c.Syncsh("sql", "select count(*) from ledger.payments")
+}
+
+// The new ledger has an index on its holds, so its deploy needs room in the quota.
+func TestDeployOfALedgerAtAFullQuota(t *testing.T) {
+	c := startReleasedNode(t)
+	node := c.Nodes[0]
+	c.Syncsh("deploy", filepath.Join(filepath.Dir(node.Binary), "scripts/ledger.lua"))
+	c.Syncsh("exec", `ledger:open("ann") ledger:open("bob") ledger:deposit("ann", 500, "top-up")
+for i = 1, 200 do ledger:hold("ann", "bob", 1, "room/" .. i, {timeout = 3600}) end`)
+	used := c.AwaitHealthy(1).State.Bytes
+	c.Syncsh("settings", "state_bytes", fmt.Sprint(used+used/32))
+	node.Stop(t)
+	node.Binary = nodetest.Binary
+	node.MustStart(t)
+	c.Await("the upgrade", func() bool { s := c.Status(); return s != nil && s.Machine == luafsm.MachineVersion })
+
+	if got := run(c.Command("deploy", "ledger")); !got.failed || !strings.Contains(got.text, "state_bytes") {
+		t.Errorf("got %+v, want a refusal that names the setting", got)
+	}
+	c.Syncsh("settings", "state_bytes", fmt.Sprint(2*used))
+	c.Syncsh("deploy", "ledger")
+	if got := c.Syncsh("call", "ledger", "available", "ann"); got != "300" {
+		t.Errorf("Ann has %s available, want 300", got)
+	}
 }
 
 // startReleasedNode starts a node of the last release, if that release lacks the holds of objects.
