@@ -5,6 +5,8 @@ import "slices"
 const arrivals = `local Arrivals = object "arrivals"
 function Arrivals.replicated:note(row) self.last = row.at end`
 
+const sheetWithNotes = "who,at\nann,gate\nbob,dock\nSource: ONS,\n"
+
 // importArrival imports a file whose column "at" has one cell.
 func importArrival(app *oldApplication, file string, flags ...string) outcome {
 	return app.try(slices.Concat([]string{"import", "arrivals", "note", app.write("arrivals.txt", file)}, flags)...)
@@ -61,6 +63,27 @@ var importSteps = []step{
 		follow: func(app *oldApplication) {
 			app.mustWork(importArrival(app, "\"size 5\"\"\",at\nann,gate\n"))
 			app.assert(`arrivals.last == "gate"`)
+		},
+	},
+	{
+		feature: "a CSV file that ends with a line of dashes", advice: "pass `--last-line`",
+		use:     func(app *oldApplication) outcome { return importArrival(app, "who,at\nann,gate\n----,----\n") },
+		symptom: "look like notes",
+		follow: func(app *oldApplication) {
+			app.mustWork(importArrival(app, "who,at\nann,gate\n----,----\n", "--last-line", "2"))
+			app.assert(`arrivals.last == "gate"`)
+		},
+	},
+	{
+		feature: "`import --null ''`", advice: "pass `--last-line`",
+		use: func(app *oldApplication) outcome {
+			imported := importArrival(app, sheetWithNotes, "--null", "")
+			return outcome{text: imported.text} // 0.19 refuses the sheet
+		},
+		symptom: "imported 3 rows",
+		follow: func(app *oldApplication) {
+			app.mustWork(importArrival(app, sheetWithNotes, "--null", "", "--last-line", "3"))
+			app.assert(`arrivals.last == "dock"`)
 		},
 	},
 	{
