@@ -49,7 +49,7 @@ func (r *RowEncoder) Append(dst []byte, row lua.LValue, bytesMax int) (out []byt
 	e.start = len(dst)
 	e.all = row
 	e.sized = false
-	e.path = e.path[:0]
+	e.depth = 0
 	if c := t.readAll(e.view); r.mayOmit(c) {
 		items := r.keptItems(c)
 		emptied = len(items) == 0
@@ -57,19 +57,14 @@ func (r *RowEncoder) Append(dst []byte, row lua.LValue, bytesMax int) (out []byt
 	} else {
 		out, err = e.table(dst, t)
 	}
-	if err == nil && len(out)-e.start > e.lim.Bytes {
-		err = ErrBytes // the last key or number exceeded the limit
-	}
-	if err != nil {
-		return out[:e.start], false, err
-	}
-	return out, emptied, nil
+	out, err = e.finish(out, err)
+	return out, emptied && err == nil, err
 }
 
 // fields encodes some entries of the top-level value as a map.
 func (e *encoder) fields(b []byte, t *Table, items []item) (_ []byte, err error) {
 	b = codec.AppendMapLen(b, len(items))
-	e.path = append(e.path, key{})
+	e.depth++
 	for _, it := range items {
 		if b, err = e.item(b, t, it); err != nil {
 			break

@@ -99,7 +99,7 @@ type rewriter struct {
 	r      codec.Reader // reads in
 	out    []byte       // replaces in[:copied]
 	copied int
-	index  [9]byte // room for the encoded key of an array's element
+	index  []byte // the encoded key of an array's element; an array here would move the rewriter to the heap
 }
 
 func (w *rewriter) offset() int { return len(w.in) - w.r.Left() }
@@ -130,12 +130,12 @@ func (w *rewriter) array(t Table) {
 		return
 	}
 	for i := 1; i <= n; i++ {
-		key := codec.AppendInt(w.index[:0], int64(i))
+		w.index = codec.AppendInt(w.index[:0], int64(i))
 		if toMap {
 			w.omit(w.offset())
-			w.out = append(w.out, key...)
+			w.out = append(w.out, w.index...)
 		}
-		w.entry(t, key)
+		w.entry(t, w.index)
 	}
 }
 
