@@ -23,6 +23,21 @@ function R.query:mixed(n)
   end
   return setmetatable(out, nil), getmetatable({}), next({})
 end
+function R.query:walks(n)
+  local walks, out = {}, {}
+  for i = 1, n do walks[pairs(self.list)] = i end
+  for walk, i in pairs(walks) do
+    local key = walk(self.list)
+    out[i] = {key, i % 2 == 0 and walk(self.list, key)} -- the others stay unfinished
+  end
+  return out
+end
+function R.query:loops(n)
+  for _ = 1, n do
+    for _ in pairs(self.list) do end
+  end
+  return {{true}}
+end
 function R.query:fails(n)
   local _, caught = pcall(error, {self:rows(n)})
   error({caught = caught, more = self:mixed(n)})
@@ -37,7 +52,7 @@ func TestQueriesSeeNoEarlierTables(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	used := NewQuerier()
 	for range 300 {
-		method := []string{"rows", "mixed", "fails"}[random.IntN(3)]
+		method := []string{"rows", "mixed", "walks", "fails"}[random.IntN(4)]
 		n := random.IntN(100)
 		query := command.AppendQuery(nil, "r", method, args(n))
 		if got, want := used.Query(v, query, nil), NewQuerier().Query(v, query, nil); !bytes.Equal(got, want) {
@@ -59,5 +74,18 @@ func TestSmallResultsAllocateNoTables(t *testing.T) {
 	}
 	if one, ten := allocations(1), allocations(10); ten > one+1 {
 		t.Errorf("a query allocates %v times for one row, and %v times for ten", one, ten)
+	}
+}
+
+func TestLoopsAndResultsOfQueriesAllocateNothing(t *testing.T) {
+	r := newRig(t)
+	r.mustDeploy("r.lua", recyclingScript)
+	v := r.m.Publish()
+	defer v.Release()
+	q := NewQuerier()
+	query := command.AppendQuery(nil, "r", "loops", args(5))
+	var out []byte
+	if n := testing.AllocsPerRun(20, func() { out = q.Query(v, query, out[:0]) }); n > 0 {
+		t.Errorf("a query with five loops allocates %v times", n)
 	}
 }

@@ -46,6 +46,8 @@ type Thread struct {
 	body     func() // run by guardFunction
 	Sample   KeySample
 	Observer Observer // nil except for a trace or coverage
+
+	traversals spareTraversals
 }
 
 // An objectHost answers the interpreter's questions about objects and scripts.
