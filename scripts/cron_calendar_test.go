@@ -84,7 +84,8 @@ func expectRefusals(t *testing.T, c *cronMachine, method string, refusals map[st
 	}
 }
 
-// A call that fitted its budget with release 0.19's module still fits. The limits are that module's charges.
+// A call that fitted its budget with release 0.19's module still fits. The limits are at most that module's charges.
+// A match that is hours or months away costs little more than a near one.
 func TestCronNextIsNoDearer(t *testing.T) {
 	module, _ := scripts.Module(scripts.Cron)
 	m, index := luafsm.NewCurrent(luafsm.Options{}), raft.Index(0)
@@ -102,11 +103,12 @@ function T.replicated:next(spec, zone) cron.next(spec, 1.8e9, zone) end`}}))
 		stepsMax   uint64
 	}{
 		{"* * * * *", "UTC", 2025},
-		{"0 9 * * MON-FRI", "Europe/Berlin", 38997},
+		{"0 9 * * MON-FRI", "Europe/Berlin", 4500},
 		{"0,10,20,30,40,50 8 15 * *", "UTC", 2867},
-		{"0 0 14 * *", "UTC", 7411},
+		{"55 23 * * *", "UTC", 2500},
+		{"0 0 14 * *", "UTC", 3800},
 		{"0 0 20 * 1", "Asia/Tokyo", 2429},
-		{"0 0 29 2 *", "America/New_York", 76076},
+		{"0 0 29 2 *", "America/New_York", 26000},
 	} {
 		args, err := client.EncodeArgs(test.spec, test.zone)
 		if err != nil {
