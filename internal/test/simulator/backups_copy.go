@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"errors"
 	"time"
 
 	"github.com/syncsh/syncsh/internal/command"
@@ -92,6 +93,9 @@ func (c *nodeCopy) Status(context.Context) (backup.Status, error) {
 func (c *nodeCopy) OpenBackup(context.Context) (*persist.RawSnapshot, error) {
 	v := c.machine.Publish()
 	defer v.Release()
+	if v.Index() == 0 {
+		return nil, errors.New("the copy has no state yet")
+	}
 	c.meta.Index = v.Index()
 	return c.backups.w.snapshot(c.meta, v.Dump), nil
 }
