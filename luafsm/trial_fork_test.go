@@ -70,7 +70,11 @@ func (r *rig) slowTrial(deploy []byte) *SlowTrial {
 
 func describeTrial(t testing.TB, trial Trial) string {
 	result := decodeResult(t, trial.Result)
-	return fmt.Sprintln(result.Code, result.Message, show(result), trial.Preview, trial.Omissions, trial.Risks, trial.Unbuilt, trial.Rollback)
+	var omissions []string
+	for _, o := range trial.Omissions {
+		omissions = append(omissions, fmt.Sprint(o.Text(), o.Script, o.Line, o.Optional, o.StartsFalse))
+	}
+	return fmt.Sprintln(result.Code, result.Message, show(result), trial.Preview, omissions, trial.Risks, trial.Unbuilt, trial.Rollback)
 }
 
 type forkCase struct {

@@ -22,13 +22,22 @@ import (
 // happen only in a large state. These packages handle a query's values, and must compare them with state.Same.
 var readerPackages = []string{"luafsm", "luafsm/internal/diff", "luafsm/internal/printer", "luafsm/internal/vm", "internal/lua/luastd"}
 
-const ofWriter = "only a writer tracks indexes, and it has one handle for each table in a transaction"
+const (
+	ofWriter = "only a writer tracks indexes, and it has one handle for each table in a transaction"
+	ofDeploy = "a deploy is a writer, and has one handle for each table in its transaction"
+)
 
 // mayCompareValues lists the functions that use == or a map on Lua values, and why no reader's handle is affected.
 var mayCompareValues = map[string]string{
 	"access.go plainEqual":               "a shortcut, followed by state.Same",
 	"call_owner.go objectOf":             "objects are never packed",
 	"index_track.go BeforeWrite":         ofWriter,
+	"convert_skip.go beforeWrite":        "objects are never packed",
+	"convert_skip.go guardSkipped":       ofDeploy,
+	"convert_switch.go adoptShadow":      ofDeploy,
+	"convert_switch.go adoptShadows":     ofDeploy,
+	"convert_switch.go beforeWrite":      ofDeploy,
+	"trial_omissions.go namedPath":       "the root is never packed",
 	"diff.go Values":                     "at most one is a table",
 	"index_migration.go postpone":        ofWriter,
 	"index_read.go collateChange":        ofWriter,
@@ -44,7 +53,7 @@ var mayCompareValues = map[string]string{
 	"machine_roots.go remove":            "objects are never packed",
 	"machine_roots.go withTable":         "objects are never packed",
 	"printer.go table":                   "a packed table has no cycle",
-	"program.go value":                   "tables of the script",
+	"program_freeze.go value":            "tables of the script",
 	"read_watch.go below":                "one is never a table",
 	"strings.go stringGsub":              "Index is Lua's",
 	"summary.go appendField":             "keys",
