@@ -78,6 +78,9 @@ func TestSmallResultsAllocateNoTables(t *testing.T) {
 }
 
 func TestLoopsAndResultsOfQueriesAllocateNothing(t *testing.T) {
+	if forcesPacking() {
+		t.Skip("reading a packed table allocates its handle")
+	}
 	r := newRig(t)
 	r.mustDeploy("r.lua", recyclingScript)
 	v := r.m.Publish()
