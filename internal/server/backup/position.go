@@ -82,9 +82,10 @@ func (p *position) hasBase() bool {
 	return slices.ContainsFunc(p.backups, func(n Name) bool { return n.Time.UnixMilli() >= p.rival.last })
 }
 
-// isContiguous reports whether the log leads from the newest backup to the end without a gap.
+// isContiguous reports whether the log leads from the newest backup to the end without a gap. A backup that was still
+// unverified when the position was found may be older than the log's start, and no gap records that.
 func (p *position) isContiguous() bool {
-	return p.hasBase() && (len(p.gaps) == 0 || p.gaps[len(p.gaps)-1].Last <= p.newest())
+	return p.hasBase() && p.start <= p.newest() && (len(p.gaps) == 0 || p.gaps[len(p.gaps)-1].Last <= p.newest())
 }
 
 // restorable returns the index of the newest state that the timeline can restore.
