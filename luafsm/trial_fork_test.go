@@ -178,6 +178,23 @@ func TestQuickTrialNeedsNoFork(t *testing.T) {
 }
 
 // The host can stop a trial that computes, writes or allocates, even if the script catches errors.
+// A fork lists all objects again. If that list would take much of a node's memory, the machine runs the trial itself.
+func TestManyObjectsGetNoFork(t *testing.T) {
+	r := newStock(t, 1)
+	r.set(command.DerivedQuota, 1<<20)
+	deploy := migrationOfStock("", slowLoop)
+	if _, err := r.slowTrial(deploy).Run(new(countingHost)); err != nil {
+		t.Fatal(err)
+	}
+	for i := range 500 {
+		r.mustApply(command.AppendCreate(nil, 0, 0, fmt.Sprint("stock", i), "stock"))
+	}
+	trial, slow := r.m.TryUnlessSlow(migrationOfStock("", "if self == stock then "+slowLoop+" end"), r.clock, true)
+	if slow != nil || !succeeded(trial.Result) {
+		t.Errorf("got the slow trial %v and the result %q, want only a success", slow, trial.Result)
+	}
+}
+
 func TestHostStopsSlowTrial(t *testing.T) {
 	always := func(bool) error { return errStoppedByHost }
 	ifGrowing := func(growing bool) error {

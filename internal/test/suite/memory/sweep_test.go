@@ -127,8 +127,6 @@ func (s *sweep) accepted() *regexp.Regexp {
 		return regexp.MustCompile(`budget|overloaded|timeout`)
 	case s.operation == "halt":
 		return regexp.MustCompile(`xxx`)
-	case s.hasInstances() && s.way == "plan":
-		return regexp.MustCompile(`quota|migrate in steps|memory for this dry run`)
 	case s.hasInstances() && s.way != "steps":
 		return regexp.MustCompile(`quota|migrate in steps`)
 	case s.hasInstances():
