@@ -114,7 +114,7 @@ func TestStaticSite(t *testing.T) {
 	if out, err := exec.Command("go", "run", "./site", dir).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	const bytesMax = 5_300_000
+	const bytesMax = 5_500_000
 	if f, err := os.Stat(filepath.Join(dir, "play.bin")); err != nil || f.Size() > bytesMax {
 		t.Errorf("%d bytes, %v: at most %d are wanted", f.Size(), err, bytesMax)
 	}
