@@ -54,6 +54,9 @@ func (n *network) send(from *member, to raft.ID, msg wire.PeerMessage) bool {
 		delay = n.queue(from.id, to, msg, len(frame))
 	} else {
 		delay = n.delay()
+		if !w.faults && msg.Raft != nil && msg.Raft.Kind == raft.MsgSnapshot {
+			delay = n.afterEarlierChunks(from.id, to, delay)
+		}
 	}
 	life := target.life
 	if msg.Raft == nil || w.profile.wide() {
@@ -80,6 +83,14 @@ func (n *network) delay() time.Duration {
 		return w.between(100*time.Millisecond, 3*time.Second)
 	}
 	return w.between(50*time.Microsecond, w.profile.DelayMax)
+}
+
+// afterEarlierChunks lengthens the delay of a snapshot's chunk, so that it overtakes no other. To a transfer, each
+// overtaken chunk is a lost one, which costs an election timeout. So reordering is a fault, and ends with the others.
+func (n *network) afterEarlierChunks(from, to raft.ID, delay time.Duration) time.Duration {
+	r := n.route(from, to)
+	r.bulkFree = max(r.bulkFree+time.Nanosecond, n.w.Now+delay)
+	return r.bulkFree - n.w.Now
 }
 
 func (n *network) arrive(from raft.ID, to *member, frame []byte) {

@@ -64,6 +64,15 @@ func TestFirstDeployWaitsForARestartedMember(t *testing.T) {
 	}
 }
 
+// In this seed, three members need a snapshot after the last fault, and each return of one moves the lead.
+func TestTransfersAfterTheLastFault(t *testing.T) {
+	effort.Long(t)
+	const seed = 53000623
+	if _, err := play(seed); err != nil {
+		t.Error(report(seed, err))
+	}
+}
+
 // In the first and third seed, a second uploader continues from a backup that the leader then fails to read back.
 // In the second, a slow upload stores a piece after it has expired, and the cluster stays idle.
 func TestLateRequestsOfTwoUploaders(t *testing.T) {
