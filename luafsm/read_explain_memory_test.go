@@ -37,3 +37,28 @@ func TestDryRunBorrowsForItsReport(t *testing.T) {
 		}
 	}
 }
+
+// A node's lack of memory is the error of the dry run, and not the outcome that it predicts.
+func TestRefusedLoanIsNoOutcome(t *testing.T) {
+	r := newRig(t)
+	r.mustDeploy("s.lua", `local S = object "s"
+local function long() return #("x"):rep(1e6) end
+function S.replicated:write() return long() end
+function S.query:read() return long() end`)
+	v := r.m.Publish()
+	defer v.Release()
+	for name, query := range map[string][]byte{
+		"chunk": command.AppendExecQuery(nil, command.ExecDryRun, "return s:write()", args()),
+		"call":  command.AppendExplain(nil, "s", "write", args()),
+		"query": command.AppendExplain(nil, "s", "read", args()),
+	} {
+		q := &Querier{Lend: func(int) error { return errors.New("full") }}
+		if res := decodeResult(t, q.Query(v, query, nil)); res.Code != command.CodeOverloaded {
+			t.Errorf("%s: got %v, want %v", name, res.Code, command.CodeOverloaded)
+		}
+		q.Lend = func(int) error { return nil }
+		if res := decodeResult(t, q.Query(v, query, nil)); res.Code != command.CodeOK {
+			t.Errorf("%s, with memory: got %v", name, res.Code)
+		}
+	}
+}
