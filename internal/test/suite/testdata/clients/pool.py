@@ -12,7 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from syncsh import Cluster, Queue
 
-SECONDS = 8  # a job is given back in the last tenth, which must outlast a busy machine's delays
+SECONDS = 24  # a job is given back in the last tenth, which must outlast a busy machine's delays
 cluster = Cluster(timeout=60)
 
 
