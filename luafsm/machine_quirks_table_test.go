@@ -607,4 +607,5 @@ function T.replicated:run() self.taken[1], self.deadlines[1] = table.remove(self
 		with:    "script: t.lua:1: object t: unknown option 'convert'",
 		without: "ran",
 	},
+	"quirkNoRoomForRewrites": {test: "TestWriteLimitBesideAFullSpilledState"},
 }
