@@ -32,7 +32,21 @@ type mockNodes struct {
 	watchEnded chan struct{} // receives a value when a client disconnects from a watch
 }
 
-func startMockNodes(t *testing.T, serve func(c *mockNodes, node int, w http.ResponseWriter, r *http.Request)) (c *mockNodes, connect string) {
+type mockHandler = func(c *mockNodes, node int, w http.ResponseWriter, r *http.Request)
+
+// withoutProbes answers that no node is ready. On a busy host, any slow response makes a client probe for a nearer
+// node. serve would take a probe for a call, and the client might move.
+func withoutProbes(serve mockHandler) mockHandler {
+	return func(c *mockNodes, node int, w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/readyz" {
+			w.WriteHeader(http.StatusServiceUnavailable)
+			return
+		}
+		serve(c, node, w, r)
+	}
+}
+
+func startMockNodes(t *testing.T, serve mockHandler) (c *mockNodes, connect string) {
 	c = &mockNodes{watchEnded: make(chan struct{}, 1), released: make(chan struct{})}
 	c.release = sync.OnceFunc(func() { close(c.released) })
 	var addrs []string
@@ -104,7 +118,8 @@ func refusal(code string, status int, happened string) string {
 // expected output.
 var runtimeCases = []struct {
 	name, ts, py string
-	serve        func(c *mockNodes, node int, w http.ResponseWriter, r *http.Request)
+	serve        mockHandler
+	servesProbes bool // see withoutProbes
 	want         string
 }{
 	{
@@ -850,7 +865,8 @@ print(*sorted(used))`,
 				w.WriteHeader(http.StatusServiceUnavailable)
 			}
 		},
-		want: "0 1",
+		servesProbes: true,
+		want:         "0 1",
 	},
 	{
 		name: "an error from another process",
@@ -919,7 +935,11 @@ func TestRuntimes(t *testing.T) {
 			}
 			t.Run(c.name+"/"+command, func(t *testing.T) {
 				t.Parallel()
-				_, connect := startMockNodes(t, c.serve)
+				serve := c.serve
+				if !c.servesProbes {
+					serve = withoutProbes(serve)
+				}
+				_, connect := startMockNodes(t, serve)
 				if out := runClient(t, dir, command, program, "SYNCSH_CONNECT="+connect); out != c.want {
 					t.Errorf("it prints\n%s\nwant\n%s", out, c.want)
 				}
