@@ -585,3 +585,25 @@ func TestShrunkenStateSpillsNoMore(t *testing.T) {
 		t.Errorf("after growing again, %d bytes are warm, with room for %d", warm, room)
 	}
 }
+
+// Few writes can thaw many leaves. The collector must get the time to free them.
+func TestThawingIsPaced(t *testing.T) {
+	const entries, textBytes = 3000, 1000
+	s, texts, _ := newSpillingStore(1)
+	commitAndSpill(s, func() {
+		for i := range entries {
+			must(texts.Set(textOf(2*i, 5), textOf(i, textBytes)))
+		}
+	})
+	finishRound(s)
+	paced := 0
+	s.Pace = func() { paced++ }
+	commitAndSpill(s, func() {
+		for i := 0; i < entries; i += 10 {
+			must(texts.Set(textOf(2*i+1, 5), lua.LTrue))
+		}
+	})
+	if want := entries * textBytes / pacedCopyBytes / 2; paced < want {
+		t.Errorf("Pace was called %d times, want at least %d", paced, want)
+	}
+}
