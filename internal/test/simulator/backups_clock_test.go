@@ -102,13 +102,12 @@ func TestClockJumpCostsOneCopy(t *testing.T) {
 			}
 			var before [][]string
 			for _, p := range kinds {
-				before = append(before, c.stored(p))
+				before = append(before, c.dueCopies(p))
 			}
 			c.jump(time.Duration(jumps+1) * 1000 * day)
 			for i, p := range kinds {
 				after := c.stored(p)
-				gone := slices.DeleteFunc(slices.Clone(before[i]), func(name string) bool { return slices.Contains(after, name) })
-				cost := slices.DeleteFunc(gone, func(name string) bool { return name > c.nameOfToday() })
+				cost := slices.DeleteFunc(slices.Clone(before[i]), func(name string) bool { return slices.Contains(after, name) })
 				if len(before[i]) < 3 || len(cost) > 1 {
 					t.Fatalf("seed %d: jump %d has cost %q of %q", seed, jumps, cost, before[i])
 				}
@@ -123,6 +122,14 @@ func TestClockJumpCostsOneCopy(t *testing.T) {
 			}
 		}
 	}
+}
+
+// dueCopies returns the copies of one kind that the retention owes: those of the last periods before the current one.
+// An older copy is left only because its deletion has failed.
+func (c *calendarNode) dueCopies(p backup.Period) []string {
+	names := slices.DeleteFunc(c.stored(p), func(name string) bool { return name > c.nameOfToday() })
+	slices.Sort(names)
+	return names[max(len(names)-(c.w.profile.BackupPeriods-1), 0):]
 }
 
 // nameOfToday returns a string that sorts after the names of all backups with a true date.

@@ -146,8 +146,8 @@ func TestTrivialRunsFail(t *testing.T) {
 		for seed, runs := uint64(1), 0; runs < effort.Pick(1, 2, 10); seed++ {
 			w := newWorld(seed, false, nil)
 			// Skip clusters with a single voter, which make progress even if all messages are
-			// dropped.
-			if w.profile.Voters == 1 {
+			// dropped, and those with a backup destination, whose first faults are scheduled already.
+			if w.profile.Voters == 1 || w.backups != nil {
 				continue
 			}
 			runs++
