@@ -73,6 +73,15 @@ func TestTransfersAfterTheLastFault(t *testing.T) {
 	}
 }
 
+// This seed has a single voter that doesn't sync, which the simulator spares every power failure.
+func TestLoneVoterMeetsEnoughFaults(t *testing.T) {
+	effort.Long(t)
+	const seed = 850859393
+	if _, err := play(seed); err != nil {
+		t.Error(report(seed, err))
+	}
+}
+
 // In the first and third seed, a second uploader continues from a backup that the leader then fails to read back.
 // In the second, a slow upload stores a piece after it has expired, and the cluster stays idle.
 func TestLateRequestsOfTwoUploaders(t *testing.T) {

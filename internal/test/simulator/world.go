@@ -104,7 +104,9 @@ func (w *world) run() (err error) {
 			w.log("little has happened: the faults become rarer")
 			w.calm *= 4
 		case w.stats.faults() < faultsMin:
-			w.log("little has gone wrong: the faults go on")
+			// Some members must be spared most crashes, but any member may pause.
+			w.log("little has gone wrong: the faults go on, with more pauses")
+			w.every(min(w.profile.CrashEvery, faultTime/(2*faultsMin)), w.pause)
 		default:
 			w.heal()
 			return nil
