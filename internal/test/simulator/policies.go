@@ -45,9 +45,10 @@ func (p *profile) drawPolicies(r *rand.Rand) {
 	}
 }
 
-// placementTime is how long leadership may take to reach the preferred voter. It is twice
-// the longest backoff, because a transfer that began under faults may fail.
-const placementTime = 10 * time.Minute
+// placementTime is how long leadership may take to reach the preferred voter. A leader whose entries stalled
+// declines it for ten minutes, on a clock that may be a tenth slow. That also covers twice the longest
+// backoff, which a transfer needs if it began under faults.
+const placementTime = 12 * time.Minute
 
 func (m *member) configurePolicies(c *replica.Config) {
 	w := m.w

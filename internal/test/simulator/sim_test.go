@@ -82,6 +82,15 @@ func TestLoneVoterMeetsEnoughFaults(t *testing.T) {
 	}
 }
 
+// In this seed, the preferred voter has a slow clock, and its entries stall just before the last fault.
+func TestStalledLeaderLeadsAgain(t *testing.T) {
+	effort.Long(t)
+	const seed = 53055612
+	if _, err := play(seed); err != nil {
+		t.Error(report(seed, err))
+	}
+}
+
 // In the first and third seed, a second uploader continues from a backup that the leader then fails to read back.
 // In the second, a slow upload stores a piece after it has expired, and the cluster stays idle.
 func TestLateRequestsOfTwoUploaders(t *testing.T) {
