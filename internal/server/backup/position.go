@@ -39,6 +39,7 @@ type position struct {
 	backups    []Name  // the timeline's scheduled backups, oldest first
 	start, end uint64  // the timeline should hold the entries in (start, end]; 0 until there is a backup
 	gaps       []Range // those that it lacks, in order
+	expired    uint64  // the log up to here is given up; another uploader may yet store a piece between here and start
 
 	signedAt    int64 // the time in this node's marker, or 0 if it is to write one; see sign
 	signedLast  int64 // the latest time in any node's marker
@@ -133,6 +134,7 @@ func (p *position) setBackups(backups []Name) {
 
 // keepFrom gives up the log up to an index.
 func (p *position) keepFrom(index uint64) {
+	p.expired = max(p.expired, index)
 	p.start = max(p.start, index)
 	p.end = max(p.end, p.start)
 	p.setGaps(p.gaps)

@@ -64,7 +64,7 @@ func (c *Coordinator) check(ctx context.Context) {
 	if fit, _ := c.inspect(ctx, at, listed); !fit {
 		return
 	}
-	if len(listed.pieces) > 0 && listed.pieces[0].Last <= known.start { // a slow upload has arrived after it expired
+	if len(listed.pieces) > 0 && listed.pieces[0].Last <= known.expired { // a slow upload has arrived after it expired
 		c.locked(c.requestTidy)
 	}
 	for _, hole := range holes(cover(listed.pieces), known.start, known.end) {
